@@ -13,8 +13,9 @@ from typing import Annotated, Final
 import aiohttp
 import typer
 
-from dns_api.operations.change.result import EXIT_ERROR, Result, Status
+from dns_api.operations.change.result import EXIT_ERROR, Result, Status, interrupted
 from dns_api.operations.output.errors import CommandError, format_api_error
+from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.warning_headers import receive_warning
 from dns_api.standalone.up.instances import select_files
@@ -23,6 +24,7 @@ from lib.base.paths import is_file
 from lib.kube import config
 from lib.kube.client import Client
 from lib.kube.errors import ConfigError, KubeError, ResourceNotServed, Unauthorized, Unavailable
+from lib.kube.journal import keep_journal
 
 KubeconfigOption = Annotated[
     Path | None,
@@ -140,13 +142,27 @@ def run_with_client(connection: Connection, action: CommandAction) -> None:
 
 
 def run_for_result(connection: Connection, action: Callable[[Client], Awaitable[Result]]) -> Result:
-    """Like `run_with_client`, for an action that writes. An error of the API server in its result gets its wording."""
+    """Like `run_with_client`, for an action that writes. An error of the API server in its result gets its wording.
+
+    If the action raises an error, the command's failure says what was saved until then.
+    """
     results: list[Result] = []
 
     async def run(client: Client) -> None:
-        results.append(await action(client))
+        with keep_journal() as journal:
+            try:
+                results.append(await action(client))
+            except (KubeError, CommandError) as error:
+                results.append(interrupted(error, journal))
+                raise
 
-    run_with_client(connection, run)
+    try:
+        run_with_client(connection, run)
+    except CommandFailure as failure:
+        if results and results[0].is_changed:
+            failure.result = explain_error(results[0], connection)
+            typer.echo(escape_line(failure.result.message), err=True)
+        raise
     return explain_error(results[0], connection)
 
 
@@ -199,7 +215,7 @@ class CommandFailure(typer.Exit):
 
     def __init__(self, message: str, status: Status = Status.REJECTED) -> None:
         super().__init__(EXIT_ERROR)
-        self.message, self.status = message, status
+        self.result = Result(status, error=CommandError(message))
 
 
 def fail(message: str, status: Status = Status.REJECTED) -> CommandFailure:

@@ -43,7 +43,7 @@ def reporting_failure(output: str | None, *, is_comment: bool = False) -> Iterat
     try:
         yield
     except CommandFailure as error:
-        _print_failure(Result(error.status, error=CommandError(error.message)), output, is_comment=is_comment)
+        _print_failure(error.result, output, is_comment=is_comment)
         raise
     except OSError as error:  # `main` prints the message.
         problem = CommandError(": ".join(map(str, filter(None, (error.filename, error.strerror or error)))))
@@ -96,7 +96,7 @@ def finish(
 
 def print_result(result: Result, *, to_stderr: bool) -> None:
     """Print a result as text. Its error and leftovers come last, where a long plan cannot hide them."""
-    if result.deeds or not result.error:
+    if result.is_changed or not result.error:
         typer.echo(escape_line(result.message), err=to_stderr)
     for note in result.notes:
         typer.echo(note, err=to_stderr)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import ssl
-from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -20,6 +20,7 @@ from lib.kube.batch import BATCH_MEDIA_TYPE, BATCH_PATH, BatchedWrite, BatchQueu
 from lib.kube.decoding import UNREADABLE_REASON, Document, UnreadableObject, decode_document, salvage
 from lib.kube.errors import KubeError, ResponseTooLarge, Unavailable, Unreadable
 from lib.kube.http_transport import HttpTransport
+from lib.kube.journal import Method, note_write
 from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, dump_json
 from lib.kube.own_writes import UnseenWrites, Write
 from lib.kube.retry import retry_throttled
@@ -439,8 +440,9 @@ class Client:
     async def create(self, ref: ResourceRef, obj: ReadOnlyManifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
         """Create an object. Raises AlreadyExists, Invalid, Forbidden or TooLarge, or NotFound for a missing namespace."""
         metadata = obj["metadata"]
-        name = metadata["name"] if options.get("subresource") else ""
-        return await self._write("POST", _JSON, ref, obj, metadata.get("namespace") or "", name, **options)
+        return await self._write(
+            "POST", _JSON, ref, obj, metadata.get("namespace") or "", metadata.get("name") or "", **options
+        )
 
     async def update(self, ref: ResourceRef, obj: ReadOnlyManifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
         """Replace an object. Raises NotFound, or Conflict if `metadata.resourceVersion` is stale."""
@@ -488,10 +490,8 @@ class Client:
         query = self._build_write_query(dry_run, manager, field_validation)
         query["force"] = "true" if force else "false"
         key = ObjectKey.parse(obj)
-        response = await self._send("PATCH", ref.path(*key, subresource), query, obj, _APPLY_PATCH)
-        if not dry_run:
-            self._report_write(ref, key, response)
-        return response
+        sending = self._send("PATCH", ref.path(*key, subresource), query, obj, _APPLY_PATCH)
+        return await (sending if dry_run else self._track(sending, ref, key, Method.UPDATE))
 
     async def delete(
         self,
@@ -516,10 +516,8 @@ class Client:
             options["propagationPolicy"] = str(propagation)
         if dry_run:
             options["dryRun"] = ["All"]
-        response = await self._send("DELETE", ref.path(namespace, name), {}, options, _JSON)
-        if not dry_run:
-            self._report_write(ref, ObjectKey(namespace, name), response, is_delete=True)
-        return response
+        sending = self._send("DELETE", ref.path(namespace, name), {}, options, _JSON)
+        return await (sending if dry_run else self._track(sending, ref, ObjectKey(namespace, name), Method.DELETE))
 
     async def watch(
         self,
@@ -587,16 +585,28 @@ class Client:
         field_validation: str | None = None,
     ) -> dict[str, Any]:
         query = self._build_write_query(dry_run, field_manager, field_validation)
-        response = await self._send(method, ref.path(namespace, name, subresource), query, body, media_type)
-        if not dry_run:
-            self._report_write(ref, ObjectKey(namespace, name), response)
-        return response
+        is_creation = method == "POST" and not subresource
+        path = ref.path(namespace) if is_creation else ref.path(namespace, name, subresource)
+        sending = self._send(method, path, query, body, media_type)
+        if dry_run:
+            return await sending
+        return await self._track(
+            sending, ref, ObjectKey(namespace, name), Method.CREATE if is_creation else Method.UPDATE
+        )
 
-    def _report_write(
-        self, ref: ResourceRef, key: ObjectKey, response: ReadOnlyManifest, *, is_delete: bool = False
-    ) -> None:
+    async def _track(
+        self, sending: Awaitable[dict[str, Any]], ref: ResourceRef, key: ObjectKey, method: Method
+    ) -> dict[str, Any]:
+        """Await a write, and report its outcome to the open journals and to the informers."""
+        try:
+            response = await sending
+        except BaseException as error:
+            note_write(ref, key, method, error)
+            raise
+        note_write(ref, key, method)
         for cache in self._caches.get((ref.group, ref.plural), ()):
-            cache.expect(Write.parse(key, response, is_delete=is_delete))
+            cache.expect(Write.parse(key, response, is_delete=method is Method.DELETE))
+        return response
 
     def _build_write_query(
         self, dry_run: bool, field_manager: str | None, field_validation: str | None

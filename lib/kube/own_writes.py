@@ -32,7 +32,7 @@ class Write:
 
     @classmethod
     def parse(cls, key: ObjectKey, response: Mapping[str, Any], *, is_delete: bool) -> Write:
-        """Read the API server's response. `key` is from the request's path, which has no name for a create."""
+        """Read the API server's response. `key` has no name if the server has generated that."""
         is_status = response.get("kind") == "Status"
         metadata = response.get("details" if is_status else "metadata") or {}
         # The response to the removal of the last finalizer has the version from before, which a cache already shows.

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import groupby
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -18,13 +18,13 @@ from dns_api.cli.objects.arguments import parse_resource_args
 from dns_api.cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
 from dns_api.cli.prompt import require_confirmation
 from dns_api.cli.result import STRUCTURED, finish, reserve_stdout, writes
+from dns_api.operations.change.bulk import send_all
 from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
 from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import DeletionGoal
 from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
 from lib.base import system
-from lib.base.ratelimit import map_concurrently
 from lib.base.text import pluralize
 from lib.kube.client import Client, PropagationPolicy
 from lib.kube.documents import Document, read_documents
@@ -33,8 +33,6 @@ from lib.kube.objects import ObjectKey
 
 if TYPE_CHECKING:
     from dns_api.operations.change.deletion import Deletion
-
-MAX_CONCURRENT_DELETES: Final = 16
 
 
 @dataclass(slots=True)
@@ -254,7 +252,7 @@ async def _delete_stage(client: Client, request: DeleteRequest, stage: Sequence[
     """Send the requests concurrently, and print their errors in the order of `stage`. Raises KubeError."""
     result = StageResult()
     try:
-        await map_concurrently(partial(_delete_one, client, request, result), stage, MAX_CONCURRENT_DELETES)
+        await send_all(partial(_delete_one, client, request, result), stage)
     except KubeError, asyncio.CancelledError:
         result.print_accepted(
             stage, is_dry_run=request.dry_run

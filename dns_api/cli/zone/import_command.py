@@ -17,11 +17,13 @@ from controllers.providers.shared.source_zone import SourceZone
 from dns_api.cli.allow_read import AllowReadOption
 from dns_api.cli.connection import (
     CommandFailure,
+    Connection,
     ContextOption,
     KubeconfigOption,
     SystemNamespaceOption,
     connect,
     exit_on_error,
+    explain_error,
     print_notice,
     run_for_result,
 )
@@ -40,6 +42,7 @@ from dns_api.operations.change.result import (
     Result,
     Status,
     failure,
+    interrupted,
     join_results,
 )
 from dns_api.operations.diagnose.verify import VerifyRequest
@@ -59,7 +62,7 @@ from dns_api.operations.imports.importer import (
 )
 from dns_api.operations.imports.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
 from dns_api.operations.input.values import parse_domain
-from dns_api.operations.output.errors import CommandError, format_api_error
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.files import require_other_file
 from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
@@ -76,7 +79,8 @@ from lib.base import system
 from lib.base.files import read_key_text, replace_file
 from lib.base.text import pluralize
 from lib.kube.client import Client
-from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError
+from lib.kube.errors import KubeError
+from lib.kube.journal import keep_journal
 from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.reader import ZoneFileError
@@ -438,7 +442,7 @@ def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output:
                 _report(*report.refusal.notes)
                 return report.refusal
             with as_one_action():
-                results = await _apply_zones(client, found.zones, target, options, report, save)
+                results = await _apply_zones(connection, found.zones, target, options, report, save)
         finally:
             _report(*report.problems)
         _combine(found, [each.exit_code for each in results])
@@ -511,7 +515,7 @@ async def _are_exact(
 
 
 async def _apply_zones(
-    client: Client,
+    connection: Connection,
     zones: Sequence[SourceZone],
     target: TargetFlags,
     options: ApplyOptions,
@@ -519,29 +523,32 @@ async def _apply_zones(
     writer: _ManifestWriter | None,
 ) -> list[Result]:
     """Import each zone, even if another one is rejected, and print and return their results."""
-    results = []
+    client, results = connection.client, list[Result]()
     save = writer.save if writer else None
     for zone in zones:
         if len(zones) > 1:
             _report(f"Zone {zone.label}:")
         with report.for_zone(zone.label, is_one_of_several=len(zones) > 1):
-            try:
-                request = target.build_request(zone, options.verify.namespace)
-                result = await apply_import(client, zone, request, options, report, save)
-            except ZoneImportError as error:
-                result = failure(CommandError(str(error)))
-            except (CommandError, AlreadyExists, BadRequest, Forbidden, Invalid) as error:
-                result = failure(error)
-            if isinstance(result.error, KubeError):
-                if Status.after(result.error) is Status.FAILED:  # The other zones would fail too.
-                    raise result.error
-                result = replace(result, error=CommandError("\n  ".join(format_api_error(result.error))))
-            if result.deeds or result.status is Status.UNCHANGED:
+            with keep_journal() as journal:
+                try:
+                    request = target.build_request(zone, options.verify.namespace)
+                    result = await apply_import(client, zone, request, options, report, save)
+                except ZoneImportError as error:
+                    result = interrupted(CommandError(str(error)), journal)
+                except (CommandError, KubeError) as error:
+                    result = interrupted(error, journal)
+            is_outage = isinstance(result.error, KubeError) and Status.after(result.error) is Status.FAILED
+            result = explain_error(result, connection)
+            if result.is_changed or result.status is Status.UNCHANGED:
                 _report(escape_line(result.message))
             _report(*result.notes)
             if result.error:
                 report.problems.append(f"error: {result.error}")
         results.append(result)
+        if is_outage:  # The other zones would fail too.
+            untried = [CommandError(f"zone {each.label} is not imported") for each in zones[len(results) :]]
+            report.problems += (f"error: {each}" for each in untried)
+            return [*results, *map(failure, untried)]
     return results
 
 

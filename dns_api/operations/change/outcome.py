@@ -2,23 +2,24 @@
 
 Suppose that a user deletes three record sets, and the API server refuses the second request. The plan then no longer
 says what has changed. So after any error, the RecordSets are read again, and the result lists only what is saved.
+If they cannot be read, it lists the writes that the API server has acknowledged, and those whose outcome is unknown.
 """
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from controllers.api.group import RECORD_SETS
 from dns_api.operations.change.action import as_one_action
 from dns_api.operations.change.concern import Severity
 from dns_api.operations.change.proposal import Fate, Proposal, WriteContext
 from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.record_edit import PLANNED, RecordEdit, has_effect
 from dns_api.operations.change.records import Change
-from dns_api.operations.change.result import Result, Status
+from dns_api.operations.change.result import Result, Status, interrupted
 from dns_api.operations.change.review import Plan, apply
 from dns_api.operations.change.steps import WriteRecords
 from dns_api.operations.diagnose.hidden import HIDDEN
@@ -28,6 +29,7 @@ from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import ObjectStatus, Record
 from lib.kube.client import Client
 from lib.kube.errors import KubeError
+from lib.kube.journal import Doubt, Journal, Method, Target, keep_journal
 from lib.kube.objects import Manifest, ObjectKey
 
 _DISABLED: Final = "disabled and not served"
@@ -51,19 +53,20 @@ async def carry_out(
 
     `confirmed` is as for `review.apply`. A `wait_s` of None does not wait. `around_wait` can show progress.
     """
-    with as_one_action(plan.proposal.action_prefix) as action:
+    with as_one_action(plan.proposal.action_prefix) as action, keep_journal() as journal:
         try:
             outcome = await apply(context, plan, confirmed)
         except (CommandError, KubeError) as error:
-            return await _describe_failure(context.client, plan, action.id, error, is_written=False)
+            return await _describe_failure(context.client, plan, action.id, error, journal, is_written=False)
     if outcome.waits and wait_s is not None:
         try:
-            await around_wait(outcome.wait(wait_s))
+            with keep_journal(journal):  # A wait deletes the new objects that the manager rejects.
+                await around_wait(outcome.wait(wait_s))
         except LeftoverError as error:
             result = _describe(plan, Status.LIVE, action.id)
             return replace(result, leftovers=[*result.leftovers, *error.leftovers])
         except (CommandError, KubeError) as error:
-            return await _describe_failure(context.client, plan, action.id, error, is_written=True)
+            return await _describe_failure(context.client, plan, action.id, error, journal, is_written=True)
     is_unconfirmed = bool(outcome.waits) and wait_s is None
     follows_later = any(step.follows_later for step in plan.proposal.steps)
     return _describe(plan, Status.PENDING if is_unconfirmed or follows_later else Status.LIVE, action.id)
@@ -164,33 +167,61 @@ def _find_undoable(proposal: Proposal, records: Sequence[RecordEdit]) -> list[Re
 
 
 async def _describe_failure(
-    client: Client, plan: Plan, action: str, error: CommandError | KubeError, *, is_written: bool
+    client: Client, plan: Plan, action: str, error: CommandError | KubeError, journal: Journal, *, is_written: bool
 ) -> Result:
     """Return the result of a plan whose writes have failed or, if `is_written`, whose wait has."""
     # The writes have succeeded even if the user cannot watch their effect.
     status = Status.PENDING if is_written and isinstance(error, KubeError) else Status.after(error)
     intended = replace(_describe(plan, Status.PENDING, action), status=status, error=error)
     is_kept = is_written and isinstance(error, NotInEffectError | KubeError)
-    saved = list(intended.records) if is_kept else []
-    if intended.records and status is not Status.FAILED:
-        with suppress(KubeError):
-            saved = await _select_saved(client, intended.records)
+    saved, unknown = await _sort_edits(client, intended.records, journal, is_kept=is_kept)
     if is_kept and len(saved) == len(intended.records):
         return replace(intended, records=saved)
-    keys = {each.change.record.key for each in saved}
+    listed = {each.change.record.key for each in (*saved, *unknown)}
     unsaved = [
-        CommandError(f"{each} is not changed") for each in intended.records if each.change.record.key not in keys
+        CommandError(f"{each} is not changed") for each in intended.records if each.change.record.key not in listed
     ]
+    records = (record for each in plan.proposal.changes for record in (each.old, each.new) if record)
+    others = interrupted(error, journal, {Target(RECORD_SETS, each.key) for each in records})
     return replace(
         intended,
-        deeds=describe_changes(each.change for each in saved),
+        deeds=[*describe_changes(each.change for each in saved), *others.deeds],
         records=saved,
         settings=intended.settings if is_kept else [],
-        leftovers=[*plan.proposal.skipped, *(unsaved if saved else ())],
+        leftovers=[*plan.proposal.skipped, *(unsaved if listed else ())],
         record=None,
-        action=action if saved else "",
+        action=action if listed else "",
         undoable=[each.zone for each in _find_undoable(plan.proposal, saved)],
+        unknown=[*map(str, unknown), *others.unknown],
     )
+
+
+async def _sort_edits(
+    client: Client, edits: Sequence[RecordEdit], journal: Journal, *, is_kept: bool
+) -> tuple[list[RecordEdit], list[RecordEdit]]:
+    """Return the edits that are saved, and those of which that is unknown. `is_kept` says that all were written."""
+    if not edits or not (is_kept or journal.acknowledged or journal.unknown):
+        return [], []
+    doubts = [(each, doubt) for each in edits if (doubt := _find_doubt(each, journal))]
+    try:
+        saved = await _select_saved(client, edits)
+    except KubeError:
+        acknowledged = [each for each in edits if is_kept or _is_acknowledged(each, journal)]
+        return [each for each in acknowledged if not _find_doubt(each, journal)], [each for each, _ in doubts]
+    keys = {each.change.record.key for each in saved}
+    return saved, [each for each, doubt in doubts if not doubt.has_finished and each.change.record.key not in keys]
+
+
+def _is_acknowledged(edit: RecordEdit, journal: Journal) -> bool:
+    method = journal.acknowledged.get(Target(RECORD_SETS, edit.change.record.key))
+    return method is not None and (method is Method.DELETE) == (edit.change.new is None)
+
+
+def _find_doubt(edit: RecordEdit, journal: Journal) -> Doubt | None:
+    doubt = journal.unknown.get(Target(RECORD_SETS, edit.change.record.key))
+    # A deletion is first announced in an annotation. If that write has failed, the deletion itself was never sent.
+    is_announcement = doubt is not None and edit.change.new is None and doubt.method is not Method.DELETE
+    return None if is_announcement else doubt
 
 
 async def _select_saved(client: Client, edits: Sequence[RecordEdit]) -> list[RecordEdit]:

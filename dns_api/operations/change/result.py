@@ -8,7 +8,7 @@ This module imports no API types, because `dns-api apply` must start quickly.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError
 from lib.base.text import format_list
 from lib.kube.errors import ConfigError, KubeError, ResourceNotServed, RetryableError, Unauthorized
+from lib.kube.journal import Journal, Method, Target
 
 if TYPE_CHECKING:
     from dns_api.operations.change.diff import Row
@@ -75,6 +76,9 @@ class Verb(StrEnum):
         return "transferred" if self is Verb.TRANSFER else f"{self.removesuffix('e')}ed"
 
 
+_VERBS: Final = {Method.CREATE: Verb.CREATE, Method.UPDATE: Verb.SAVE, Method.DELETE: Verb.DELETE}
+
+
 @dataclass(frozen=True, slots=True)
 class Deed:
     """One thing that an operation does, such as to delete `zone example.com`. The result's status decides the tense."""
@@ -102,6 +106,7 @@ class Result:
         notes: What the user should know or do next. A note never says whether the change has succeeded.
         record: The record set that the user named, if the operation is about only one.
         affects_answers: False for a change, such as a new token, that takes effect without DNS.
+        unknown: The record sets and other objects whose writes have failed in a way that may have saved them.
         action: The ID under which the history has the changes to the records of the zones in `undoable`.
     """
 
@@ -118,10 +123,12 @@ class Result:
     affects_answers: bool = True
     action: str = ""
     undoable: Sequence[StoredZone] = ()
+    unknown: Sequence[str] = ()
 
     @property
     def is_changed(self) -> bool:
-        return bool(self.deeds)
+        """Whether something was saved, may have been, or would be without a dry run."""
+        return bool(self.deeds or self.unknown)
 
     @property
     def exit_code(self) -> int:
@@ -155,6 +162,12 @@ class Result:
     @property
     def message(self) -> str:
         """One line that says what has happened. It does not list the leftovers."""
+        if not self.unknown:
+            return self._describe_known()
+        subjects = format_list(list(self.unknown), _MAX_LISTED)
+        return f"{self._describe_known()}; a part may be saved, because the outcome is unknown for {subjects}"
+
+    def _describe_known(self) -> str:
         if not self.deeds and (self.error or self.status is Status.REJECTED):
             return (
                 "the change has not taken effect yet" if self.status is Status.PENDING else f"the change {self._fate}"
@@ -194,6 +207,7 @@ class Result:
             "action": self.action or None,
             "operations": [{"verb": each.verb, "subject": each.subject} for each in self.deeds],
             "records": [each.to_json() for each in self.records],
+            "unknown": self.unknown,
             "settings": [{"name": each.name, "before": each.old, "after": each.new} for each in self.settings],
             "leftovers": [{"problem": each.problem, "fix": each.cli_fix or each.fix} for each in self.leftovers],
             "warnings": self.warnings,
@@ -221,6 +235,19 @@ def failure(error: CommandError | KubeError) -> Result:
     return Result(Status.after(error), error=error)
 
 
+def interrupted(error: CommandError | KubeError, journal: Journal, described: Container[Target] = ()) -> Result:
+    """Return the result of an operation that an error has ended after the writes in `journal`, except the `described`."""
+
+    def is_listed(target: Target) -> bool:
+        return target.ref.kind != "Lease" and target not in described  # A restore holds a Lease only while it runs.
+
+    deeds = [Deed(_VERBS[method], str(each)) for each, method in journal.acknowledged.items() if is_listed(each)]
+    deeds.sort(
+        key=lambda each: each.verb is Verb.SAVE
+    )  # The text names only the first, and an update may be a mere note.
+    return replace(failure(error), deeds=deeds, unknown=[str(each) for each in journal.unknown if is_listed(each)])
+
+
 def reject_part(result: Result, error: CommandError, leftovers: Sequence[CommandError]) -> Result:
     """Return `result` for an operation that has gone on although its `leftovers` were rejected.
 
@@ -246,4 +273,5 @@ def join_results(results: Sequence[Result]) -> Result:
         warnings=list(dict.fromkeys(warning for each in results for warning in each.warnings)),
         affects_answers=any(each.affects_answers for each in results if each.deeds),
         action=next((each.action for each in results if each.action), ""),
+        unknown=[subject for each in results for subject in each.unknown],
     )
