@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
+from functools import lru_cache
 from math import isfinite
 from typing import Final
 
@@ -69,4 +70,9 @@ def parse_time(timestamp: object) -> datetime | None:
 
 def format_now() -> str:
     """Return the current time in the form of `format_time`."""
-    return format_time(utc_now())
+    return _format_second(int(system.time()))
+
+
+@lru_cache(maxsize=1)
+def _format_second(second: int) -> str:
+    return format_time(datetime.fromtimestamp(second, UTC))

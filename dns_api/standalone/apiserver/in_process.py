@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine
-from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 from http import HTTPStatus
 
 import structlog
@@ -54,16 +54,23 @@ class InProcessTransport(Transport):
     ) -> bytes:
         request = self._build_request(method, path, query, accept, body, media_type)
         try:
-            async with asyncio.timeout(timeout_s), self._open(request) as chunks:
-                return await read_body(chunks, max_bytes, f"{method} {path}")
+            async with asyncio.timeout(timeout_s):
+                response = await self._send(request)
+                if isinstance(response, Response) and max_bytes is None:
+                    return response.body
+                async with _open_body(response, request) as chunks:
+                    return await read_body(chunks, max_bytes, f"{method} {path}")
         except TimeoutError as error:
             raise errors.Unavailable(f"{method} {self.base_url}{path}: timed out") from error
 
-    def stream(
+    @asynccontextmanager
+    async def stream(
         self, path: str, query: Query, *, timeout_s: float, idle_timeout_s: float, accept: str | None = None
-    ) -> AbstractAsyncContextManager[AsyncIterator[bytes]]:
+    ) -> AsyncIterator[AsyncIterator[bytes]]:
         """Ignore the timeouts, because there is no connection that could be lost. The server ends a watch."""
-        return self._open(self._build_request("GET", path, query, accept))
+        request = self._build_request("GET", path, query, accept)
+        async with _open_body(await self._send(request), request) as chunks:
+            yield chunks
 
     def _build_request(
         self,
@@ -78,22 +85,19 @@ class InProcessTransport(Transport):
             method, path, SingleValues(query), body or b"", media_type or "", accept or JSON, self._user_agent
         )
 
-    @asynccontextmanager
-    async def _open(self, request: ApiRequest) -> AsyncIterator[AsyncIterator[bytes]]:
+    async def _send(self, request: ApiRequest) -> Response | Stream:
+        """Return a successful response. Raises KubeError."""
         response = await (self._read(request) if request.method == "GET" else self._write(request))
         if isinstance(response, Stream):
             REQUEST_COUNTS["200", request.method] += 1
-            async with response.open() as chunks, aclosing(_translate_errors(chunks, request)) as translated:
-                yield translated
-            return
+            return response
         REQUEST_COUNTS[str(response.code), request.method] += 1
         for warning in response.warning_headers:
             self.warn(warning)
         if response.code >= HTTPStatus.MULTIPLE_CHOICES:
             retry_after = None if response.retry_after_s is None else str(response.retry_after_s)
             raise errors.from_response(response.code, response.body, retry_after)
-        async with aclosing(_single_chunk(response.body)) as chunks:
-            yield chunks
+        return response
 
     async def _read(self, request: ApiRequest) -> Response | Stream:
         await asyncio.sleep(0)  # Reads never block, so a caller that polls would keep the event loop to itself.
@@ -106,6 +110,16 @@ class InProcessTransport(Transport):
         self._writes.add(task)
         task.add_done_callback(self._writes.discard)
         return await asyncio.shield(task)
+
+
+@asynccontextmanager
+async def _open_body(response: Response | Stream, request: ApiRequest) -> AsyncIterator[AsyncIterator[bytes]]:
+    if isinstance(response, Stream):
+        async with response.open() as chunks, aclosing(_translate_errors(chunks, request)) as translated:
+            yield translated
+    else:
+        async with aclosing(_single_chunk(response.body)) as chunks:
+            yield chunks
 
 
 async def _single_chunk(body: bytes) -> AsyncGenerator[bytes]:

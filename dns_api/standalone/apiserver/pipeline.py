@@ -34,16 +34,17 @@ def normalize_object(
     `obj` must share no list or map with `live`. Raises ApiError 400 for unknown or duplicate fields when
     fieldValidation is Strict.
     """
-    unknown = normalize_metadata(target, obj)
+    unknown = normalize_metadata(target, obj, live)
     metadata_warnings = collect_metadata_warnings(
         target.resource, obj["metadata"], live["metadata"] if live is not None else {}
     )
     schema = api.registry.schema(target.resource)
-    unknown += schema.prune(obj, live)
-    if target.resource.custom:
-        schema.default(obj, live)
-    else:
+    if not target.resource.custom:
+        unknown += schema.prune(obj, live)
         _decode_builtin(target, schema, obj, live)
+    elif not schema.is_normalized(obj, live):
+        unknown += schema.prune(obj, live)
+        schema.default(obj, live)
     warnings = [f'duplicate field "{path}"' for path in options.duplicate_fields]
     warnings += [f'unknown field "{path}"' for path in unknown]
     if warnings and options.field_validation is FieldValidation.STRICT:

@@ -183,6 +183,11 @@ def _apply_update_strategy(
     copy_system_fields(target, live, proposed)
     proposed = isolate_status(target, live, proposed)
     api.get_strategy(target.resource).prepare(api.build_write_request(proposed, live, target.subresource))
+    # Only the metadata is edited in place from here on. Share the other unchanged parts with `live`, so that the many
+    # later steps that compare them see at once that they are equal.
+    for name in proposed.keys() & live.keys() - {"metadata"}:
+        if json_equal(proposed[name], live[name]):
+            proposed[name] = live[name]
     if target.resource.has_generation:
         update_generation(live, proposed, has_status=target.resource.has_status)
     return proposed

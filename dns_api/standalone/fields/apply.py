@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from dns_api.standalone.fields.compare import compare
+from dns_api.standalone.fields.compare import NO_CHANGES, compare
 from dns_api.standalone.fields.fieldset import (
     FieldSet,
     collect_applied_fields,
@@ -128,11 +128,10 @@ def validate_types(merge_schema: MergeSchema, value: Any, path: tuple[str, ...] 
 def _validate_map(merge_schema: MergeSchema, value: dict[str, Any], path: tuple[str, ...]) -> Iterator[str]:
     for name, member in value.items():
         subtree = merge_schema.member(name)
-        current_path = (*path, "f:" + name)
         if subtree is None:
-            yield f"{format_path(current_path)}: field not declared in schema"
-        else:
-            yield from validate_types(subtree, member, current_path)
+            yield f"{format_path((*path, 'f:' + name))}: field not declared in schema"
+        elif type(member) is not str or subtree.scalar != "string":
+            yield from validate_types(subtree, member, (*path, "f:" + name))
 
 
 def _validate_list(merge_schema: MergeSchema, value: list[Any], path: tuple[str, ...]) -> Iterator[str]:
@@ -291,7 +290,9 @@ def _apply(request: _ApplyRequest, managers: Managers, *, force: bool) -> tuple[
         request.manager_id: ManagedFieldsEntry(applied_fields, request.api_version, last.time if last else ""),
     }
     result = merged if last is None else prune_unapplied(request.merge_schema, merged, last.fields, updated_managers)
-    changes = compare(request.merge_schema, request.live, result).without(request.excluded)
+    changes = NO_CHANGES  # They matter only to other managers.
+    if len(updated_managers) > 1:
+        changes = compare(request.merge_schema, request.live, result).without(request.excluded)
     conflicts = find_conflicts(updated_managers, changes, exclude=request.manager_id)
     if conflicts and not force:
         raise ApplyConflictError(list_conflicts(conflicts))

@@ -18,6 +18,7 @@ from dns_api.standalone.schema.node import ListType
 FieldSet = dict[str, "FieldSet"]
 
 _MAX_SHOWN_CHARS: Final = 512
+_CONTAINERS: Final = (dict, list)
 SELF: Final = "."
 MEMBER: Final[FieldSet] = {}
 """The shared subtree of a leaf member. Do not mutate it."""
@@ -49,6 +50,8 @@ def _union_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
 
 def difference(left: FieldSet, right: FieldSet, *, recursive: bool = False) -> FieldSet:
     """Return `left` without the members of `right`. With `recursive`, their descendants are removed too."""
+    if not left or not right:
+        return left
     result: FieldSet | None = None
     for element in left if len(left) < len(right) else right:
         left_value, right_value = left.get(element), right.get(element)
@@ -152,7 +155,8 @@ def item_element(merge_schema: MergeSchema, item: Any) -> str | None:
 
 def _encode_json(value: Any) -> str:
     text = orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()
-    if text.isascii() and not any(char in text for char in "<>&."):
+    is_plain = text.isascii() and "<" not in text and ">" not in text and "&" not in text
+    if is_plain and (type(value) is str or "." not in text):  # Go formats fractions differently.
         return text
     return go_format.format_json(value)
 
@@ -225,13 +229,11 @@ def collect_applied_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
     subtree: FieldSet = {}
     if isinstance(value, dict):
         for name, member in value.items():
-            _add_applied_field(
-                subtree,
-                "f:" + name,
-                merge_schema.member(name) or DEDUCED,
-                member,
-                owned=name not in merge_schema.fields,
-            )
+            if isinstance(member, _CONTAINERS):
+                child, owned = merge_schema.member(name) or DEDUCED, name not in merge_schema.fields
+                _add_applied_field(subtree, "f:" + name, child, member, owned=owned)
+            else:
+                subtree["f:" + name] = MEMBER
         return subtree
     for element, duplicates in group_items(merge_schema, value).items():
         if len(duplicates) > 1:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
+
+import orjson
 
 from dns_api.standalone.fields.compare import Comparison, compare
 from dns_api.standalone.fields.fieldset import FieldSet, difference, intersection, union
 from dns_api.standalone.fields.merge_schema import MergeSchema, derive_merge_schema
+from dns_api.standalone.schema.equality import select_changed
 from dns_api.standalone.schema.structural import StructuralSchema
+from lib.base.memo import Memo
 
 MAX_UPDATE_MANAGERS: Final = 10
 MAX_MANAGERS: Final = 64
@@ -215,6 +219,8 @@ def count_managers(obj: dict[str, Any] | None) -> int:
 
 _RESET_REQUEST: Final[list[Any]] = [{}]
 """The value that a client sends to clear managedFields. An empty list leaves them unchanged."""
+_TRACKED: Final[Memo[Hashable, bytes]] = Memo(max_bytes=256 * 1024)
+"""The encoded managedFields after an update, by everything that decides them."""
 
 
 def track_update(
@@ -233,20 +239,46 @@ def track_update(
     `old` is None on create. If `has_status` is set, status fields can be owned only through the status
     subresource. An existing object without managedFields stays untracked until its first apply.
     """
-    managers = _load_managers(old, new, is_subresource=bool(subresource))
-    before = without_managed_fields(old or {})
-    after = without_managed_fields(new)
-    if managers or old is None:
-        managers = update_managers(
-            managers,
-            derive_merge_schema(schema),
-            before,
-            after,
-            manager_id=update_manager_id(manager, api_version, subresource),
-            excluded=get_reset_fields(subresource, has_status=has_status),
-            now=now,
-        )
-    set_managed_fields(new, cap_update_managers(managers))
+    manager_id = update_manager_id(manager, api_version, subresource)
+    excluded = get_reset_fields(subresource, has_status=has_status)
+
+    def track() -> None:
+        managers = _load_managers(old, new, is_subresource=bool(subresource))
+        if managers or old is None:
+            before, after = without_managed_fields(old or {}), without_managed_fields(new)
+            merge_schema = derive_merge_schema(schema)
+            managers = update_managers(
+                managers, merge_schema, before, after, manager_id=manager_id, excluded=excluded, now=now
+            )
+        set_managed_fields(new, cap_update_managers(managers))
+
+    if old is None or not get_managed_fields(old):
+        track()
+        return
+    # A bulk operation makes the same change to many objects, such as giving them a status or removing their finalizer.
+    change = orjson.dumps([get_managed_fields(old), _select_difference(old, new), _select_difference(new, old)])
+    key = (schema.identity, manager_id, has_status, now, change)
+    if known := _TRACKED.get(key):
+        new.setdefault("metadata", {})["managedFields"] = orjson.loads(known)
+        return
+    track()
+    if entries := get_managed_fields(new):
+        encoded = orjson.dumps(entries)
+        _TRACKED.put((*key[:-1], _trim(change)), _trim(encoded), len(change) + len(encoded) + _MAX_IDENTITY_CHARS)
+
+
+def _select_difference(obj: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
+    """Return the sections of an object, and the fields of its metadata, that are not the same in `other`."""
+    sections = {name: value for name, value in obj.items() if name != "metadata"}
+    return {
+        **select_changed(sections, other),
+        "metadata": select_changed(obj.get("metadata", {}), other.get("metadata", {})),
+    }
+
+
+def _trim(encoded: bytes) -> bytes:
+    """Copy the output of orjson, whose buffer is larger than its content."""
+    return bytes(memoryview(encoded))
 
 
 def update_managers(

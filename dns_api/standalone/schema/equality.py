@@ -28,6 +28,11 @@ def json_equal(left: Any, right: Any) -> bool:
     return _types_equal(left, right)
 
 
+def select_changed(members: dict[str, Any], others: dict[str, Any]) -> dict[str, Any]:
+    """Return the members of a map that `others` lacks, or in which it differs."""
+    return {name: value for name, value in members.items() if name not in others or not json_equal(value, others[name])}
+
+
 def equal_by_value(left: Any, right: Any) -> bool:
     """Like `json_equal`, but compare an integer and a float numerically (RFC 6902 section 4.6)."""
     if type(left) in (int, float) and type(right) in (int, float):

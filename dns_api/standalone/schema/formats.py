@@ -101,10 +101,15 @@ def _is_date(text: str) -> bool:
 
 
 def _is_date_time(text: str) -> bool:
+    return _parse_date_time_cached(text) if len(text) <= _MAX_CACHED_CHARS else _parse_date_time(text)
+
+
+def _parse_date_time(text: str) -> bool:
     day, separator, time_of_day = text.lower().partition("t")
     return bool(separator) and _is_date(day) and _TIME_OF_DAY.fullmatch(time_of_day) is not None
 
 
+_parse_date_time_cached: Final = lru_cache(maxsize=64)(_parse_date_time)
 # These run for every condition. They take linear time, and `re` is several times faster than RE2 on short text.
 _DATE_PATTERN: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?(z|[+-][0-9]{2}:[0-9]{2})")

@@ -78,8 +78,9 @@ class SchemaNode:
     unconstrained_type: type | None = None
     """A Python type whose values are always valid here, which lets validation skip them."""
     plain_type: type | None = None
-    """The Python type of the values, unless they have several types, a string format, an enum or a junctor."""
-    has_nested_defaults: bool = False
+    """The Python type of the values, unless they have several types or a junctor, or a format or enum that is rare for it."""
+    defaulted: tuple[str, ...] = ()
+    """The properties that have a default."""
     has_keyed_lists: bool = False
     has_nested_rules: bool = False
 

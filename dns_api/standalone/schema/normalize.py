@@ -3,12 +3,43 @@
 from __future__ import annotations
 
 import copy
+from collections.abc import Sequence
 from typing import Any, Final
 
 from dns_api.standalone.schema.node import ABSENT, SchemaNode
 
 TYPE_AND_OBJECT_META: Final = frozenset({"apiVersion", "kind", "metadata"})
+_SCALARS: Final = frozenset({str, int, bool, float})
 _EMPTY_SCHEMA: Final = SchemaNode()
+
+
+def is_normalized(node: SchemaNode, value: dict[str, Any] | list[Any], old: Any) -> bool:
+    """Return whether a map or list has no nulls, no unknown fields and all defaults, where it differs from `old`."""
+    if old is not None and value == old:
+        return True
+    if isinstance(value, list):
+        return _are_items_normalized(node, value, old if type(old) is list else ())
+    previous = old if type(old) is dict else {}
+    for name, member in value.items():
+        child = node.properties.get(name, node.additional)
+        if child is None:
+            if node.preserve_unknown:
+                continue
+            return False
+        if type(member) not in _SCALARS and (member is None or not is_normalized(child, member, previous.get(name))):
+            return False
+    return not node.defaulted or all(map(value.__contains__, node.defaulted))
+
+
+def _are_items_normalized(node: SchemaNode, items: list[Any], old: Sequence[Any]) -> bool:
+    if node.items is None:
+        return node.preserve_unknown
+    for index, item in enumerate(items):
+        if type(item) not in _SCALARS and (
+            item is None or not is_normalized(node.items, item, old[index] if index < len(old) else None)
+        ):
+            return False
+    return True
 
 
 def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> list[str]:
@@ -84,10 +115,10 @@ def apply_defaults(node: SchemaNode, value: Any, old: Any = ABSENT) -> None:
 
 
 def _default_members(node: SchemaNode, value: dict[str, Any], old: dict[str, Any]) -> None:
-    if node.has_nested_defaults:
-        for name, child in node.properties.items():
-            if child.default is not ABSENT and _needs_default(child, value.get(name, ABSENT)):
-                value[name] = copy.deepcopy(child.default)
+    for name in node.defaulted:
+        child = node.properties[name]
+        if _needs_default(child, value.get(name, ABSENT)):
+            value[name] = copy.deepcopy(child.default)
     for name, member in list(value.items()):
         child_node = node.properties.get(name, node.additional)
         if child_node is None:

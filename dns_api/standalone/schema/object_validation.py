@@ -189,6 +189,10 @@ def is_plainly_valid(node: SchemaNode, value: Any) -> bool:
     kind, limits = type(value), node.limits
     if kind is not node.plain_type:
         return False
+    if kind is str:
+        if (node.enum and value not in node.enum) or (node.format and not matches_format(node.format, value)):
+            return False
+        return limits is None or _validate_string_limits(limits, value, None) is None
     if kind is dict:
         return limits is None and _has_plainly_valid_members(node, value)
     if kind is list:
@@ -197,9 +201,6 @@ def is_plainly_valid(node: SchemaNode, value: Any) -> bool:
         return node.items is None or all(map(is_plainly_valid, repeat(node.items), value))
     if kind is int:
         return value in _INT32 and (limits is None or _is_within(value, limits.minimum, limits.maximum))
-    if kind is str and limits is not None:
-        has_valid_length = _is_within(len(value), limits.min_length, limits.max_length)
-        return has_valid_length and (limits.pattern is None or limits.pattern.matches(value))
     return True
 
 
@@ -226,7 +227,9 @@ def _check_object(
     for name, member in value.items():
         child = properties.get(name, additional)
         if child is not None and type(member) is not child.unconstrained_type:
-            check_value(child, member, correlate_property(old, name, member), FieldPath(path, name), errors)
+            previous = correlate_property(old, name, member)
+            if member is not previous:
+                check_value(child, member, previous, FieldPath(path, name), errors)
     errors.extend(required(format_path(FieldPath(path, name))) for name in node.required if name not in value)
 
 

@@ -29,6 +29,7 @@ _MAX_INLINE_MACROS: Final = 2
 _MACRO: Final = re.compile(r"\b(all|exists|exists_one|existsOne|filter|map|optMap|optFlatMap)\b")
 _EXPANDING_FUNCTION: Final = re.compile(r"\b(replace|join|format)\b")
 _SAME_PRESENCE: Final = re.compile(r"has\(self\.([A-Za-z0-9]+)\) == has\(oldSelf\.\1\)")
+_IMMUTABLE: Final = "self == oldSelf"
 _ESCAPES: Final = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__slash__"}
 _STRING: Final = SchemaNode(types=("string",))
 _METADATA: Final = SchemaNode(types=("object",), properties={"name": _STRING, "generateName": _STRING})
@@ -51,7 +52,10 @@ class RuleNode:
     environment: Environment | None
     rules: tuple[CompiledRule, ...]
     children: Mapping[SchemaNode, RuleNode]
-    has_transition_rules: bool
+    checks_new: bool
+    """Whether a rule in the tree applies to a value that has no old one."""
+    checks_unchanged: bool
+    """Whether a rule in the tree can fail for a value that equals the old one."""
     max_inline_bytes: int
     """Larger objects are validated in a subprocess, which can be killed after a timeout."""
 
@@ -89,9 +93,17 @@ def _compile_node(node: SchemaNode, path: str, errors: list[FieldError], self_sc
         for step, child in node.children()
         if child.rules or child.has_nested_rules
     }
-    transitions = [rule.is_transition for rule in rules] + [child.has_transition_rules for child in children.values()]
+    checks_new = any(not rule.is_transition for rule in rules) or any(each.checks_new for each in children.values())
+    checks_unchanged = any(map(_checks_unchanged, rules)) or any(each.checks_unchanged for each in children.values())
     limits = [inline_limit(rule.rule) for rule in node.rules] + [child.max_inline_bytes for child in children.values()]
-    return RuleNode(node, environment, tuple(rules), children, any(transitions), min(limits, default=UNLIMITED_BYTES))
+    return RuleNode(
+        node, environment, tuple(rules), children, checks_new, checks_unchanged, min(limits, default=UNLIMITED_BYTES)
+    )
+
+
+def _checks_unchanged(rule: CompiledRule) -> bool:
+    text = rule.expression.text
+    return rule.is_transition and text != _IMMUTABLE and not _SAME_PRESENCE.fullmatch(text)
 
 
 def _compile_rule(node: SchemaNode, rule: ValidationRule, environment: Environment) -> CompiledRule | CelFailure:
@@ -150,7 +162,7 @@ def evaluate_rules(tree: RuleNode, value: Any, old: Any, path: FieldPath | None 
     Only transition rules are evaluated on unchanged values (validation ratcheting).
     """
     unchanged = json_equal(value, old)
-    if value is None or (unchanged and not tree.has_transition_rules):
+    if value is None or (unchanged and not tree.checks_unchanged) or (old is ABSENT and not tree.checks_new):
         return
     rules = [rule for rule in tree.rules if not _can_skip(rule, value, old, unchanged=unchanged)]
     yield from _find_failed_rules(rules, tree, value, old, path)
@@ -208,4 +220,4 @@ def _can_skip(rule: CompiledRule, value: Any, old: Any, *, unchanged: bool) -> b
     # Our CRDs use only these two forms. Deciding them here avoids converting a whole ZoneUnit on every update.
     if (match := _SAME_PRESENCE.fullmatch(rule.expression.text)) and isinstance(value, dict) and isinstance(old, dict):
         return (value.get(match[1]) is None) == (old.get(match[1]) is None)
-    return unchanged and rule.expression.text == "self == oldSelf"
+    return unchanged and rule.expression.text == _IMMUTABLE

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, Final
 
@@ -19,7 +19,13 @@ from dns_api.standalone.schema.errors import (
 )
 from dns_api.standalone.schema.formats import Pattern
 from dns_api.standalone.schema.node import ABSENT, ListType, SchemaNode, ValidationRule, ValueConstraints
-from dns_api.standalone.schema.normalize import apply_defaults, has_unknown_fields, prune_object
+from dns_api.standalone.schema.normalize import (
+    TYPE_AND_OBJECT_META,
+    apply_defaults,
+    has_unknown_fields,
+    is_normalized,
+    prune_object,
+)
 from dns_api.standalone.schema.object_validation import check_uniqueness, check_value, validate_value
 from dns_api.standalone.schema.rules import RuleNode, compile_rules
 from dns_api.standalone.schema.sandbox import validate_rules
@@ -78,7 +84,7 @@ def _with_derived_flags(node: SchemaNode) -> SchemaNode:
         node,
         unconstrained_type=_find_unconstrained_type(node),
         plain_type=_find_plain_type(node),
-        has_nested_defaults=any(child.has_nested_defaults or child.default is not ABSENT for child in children),
+        defaulted=tuple(name for name, child in node.properties.items() if child.default is not ABSENT),
         has_keyed_lists=node.list_type is not ListType.ATOMIC or any(child.has_keyed_lists for child in children),
         has_nested_rules=any(child.has_nested_rules or child.rules for child in children),
     )
@@ -94,9 +100,9 @@ def _find_unconstrained_type(node: SchemaNode) -> type | None:
 
 
 def _find_plain_type(node: SchemaNode) -> type | None:
-    if len(node.types) != 1 or node.enum or node.any_of or node.one_of or node.not_:
+    if len(node.types) != 1 or node.any_of or node.one_of or node.not_:
         return None
-    if node.format and node.types != ("integer",):
+    if (node.enum and node.types != ("string",)) or (node.format and node.types not in (("integer",), ("string",))):
         return None
     return _PLAIN_TYPES.get(node.types[0])
 
@@ -148,6 +154,8 @@ class StructuralSchema:
 
     root: SchemaNode
     rules: RuleNode | None = None
+    identity: object = field(default_factory=object)
+    """Stands for the schema in the key of a cache, which must not keep an old schema in memory."""
 
     @classmethod
     def parse(cls, openapi: Mapping[str, Any], field: str = "openAPIV3Schema") -> StructuralSchema:
@@ -164,6 +172,13 @@ class StructuralSchema:
     def is_expensive(self) -> bool:
         """Whether `validate` may block on the CEL subprocess."""
         return self.rules is not None and self.rules.is_expensive
+
+    def is_normalized(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> bool:
+        """Return True only if `prune` and `default` would change nothing. This is several times faster than they are."""
+        members = {name: value for name, value in obj.items() if name in self.root.properties}
+        has_unknown = not TYPE_AND_OBJECT_META.issuperset(obj.keys() - members.keys())
+        members.pop("metadata", None)  # Its schema has no fields, and pruning leaves it alone.
+        return not has_unknown and is_normalized(self.root, members, old)
 
     def default(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> None:
         """Set defaults and drop disallowed nulls in place, skipping subtrees that are unchanged from `old`."""

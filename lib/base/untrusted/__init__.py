@@ -23,7 +23,8 @@ MAX_PATH_CHARS: Final = 2048
 _SCAN_CHUNK_BYTES: Final = 64 * 1024
 _MAX_SAFE_INTEGER: Final = 2**53
 _INT64: Final = range(-(2**63), 2**64)
-_FRACTION: Final = re.compile(rb"[:\[,]\s*-?\d+(?:\.\d|[eE])")
+_CHARACTER_CLASSES: Final = bytes.maketrans(b"123456789[,eE", b"000000000::..")
+_FRACTION: Final = re.compile(rb":00*\.")
 
 
 class DocumentError(ValueError):
@@ -61,7 +62,9 @@ def decode_json(content: bytes, limits: DocumentLimits = USER_LIMITS) -> Any:
     if len(content) > limits.values:
         limits.check_values(count_encoded_values(content))
     decoded = decode_trusted_json(content)
-    check_shape(decoded, limits)
+    is_short = len(content) <= min(limits.values, MAX_PATH_CHARS)
+    if not is_short or content.count(b"{") + content.count(b"[") > limits.depth:  # Otherwise, it is within all limits.
+        check_shape(decoded, limits)
     return decoded
 
 
@@ -69,11 +72,17 @@ def decode_trusted_json(content: bytes) -> Any:
     """Decode JSON that this process has written, without the cost of checking its shape. Raises DocumentError."""
     try:
         decoded = orjson.loads(content)
-        return to_json_value(decoded) if _FRACTION.search(content) else decoded
+        return to_json_value(decoded) if _may_have_fraction(content) else decoded
     except RecursionError:
         raise DocumentError("is nested too deeply") from None
     except ValueError as error:
         raise DocumentError(f"is not valid JSON: {error}") from error
+
+
+def _may_have_fraction(content: bytes) -> bool:
+    """Return False only if no number in a JSON document has a fraction or an exponent."""
+    # A pattern that starts with a literal is searched for many times faster than one that starts with a choice.
+    return _FRACTION.search(content.translate(_CHARACTER_CLASSES, b"- \t\r\n")) is not None
 
 
 def decode_form(content: bytes, limits: DocumentLimits = USER_LIMITS) -> dict[str, str]:

@@ -10,7 +10,7 @@ from typing import Any
 from dns_api.standalone.apiserver.request import RequestTarget
 from dns_api.standalone.openapi.builtin import OBJECT_META
 from dns_api.standalone.resource import JsonObject, Resource
-from dns_api.standalone.schema.equality import json_equal
+from dns_api.standalone.schema.equality import json_equal, select_changed
 from dns_api.standalone.schema.errors import invalid
 from dns_api.standalone.schema.node import SchemaNode, json_type
 from dns_api.standalone.schema.structural import parse_node
@@ -23,13 +23,16 @@ _MAX_GENERATED_PREFIX = 58
 _EMPTY: tuple[Any, ...] = (None, "", {}, [])
 
 
-def normalize_metadata(target: RequestTarget, obj: JsonObject) -> list[str]:
+def normalize_metadata(target: RequestTarget, obj: JsonObject, live: JsonObject | None = None) -> list[str]:
     """Replace `obj["metadata"]` with a type-checked copy that has no empty or unknown fields.
 
     Returns the paths of the unknown fields. Raises ApiError 400.
     """
     metadata = obj.get("metadata") or {}
-    _check_types(target.resource, _SCHEMA, metadata, "ObjectMeta.metadata")
+    unchecked = metadata
+    if live is not None and type(metadata) is dict:
+        unchecked = select_changed(metadata, live["metadata"])
+    _check_types(target.resource, _SCHEMA, unchecked, "ObjectMeta.metadata")
     obj["metadata"] = {
         name: _replace_null_strings(value) if name in ("labels", "annotations") else value
         for name, value in metadata.items()
@@ -49,7 +52,8 @@ def _check_types(resource: Resource, node: SchemaNode, value: Any, field: str) -
             _check_types(resource, node.items, item, field)
     elif found == "object":
         for name, member in value.items():
-            if member is not None and (child := node.properties.get(name, node.additional)):
+            child = node.properties.get(name, node.additional)
+            if member is not None and child is not None and type(member) is not child.unconstrained_type:
                 _check_types(resource, child, member, f"{field}.{name}")
 
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
 import orjson
@@ -22,6 +23,7 @@ from lib.kube.names import (
 Metadata = Mapping[str, Any]
 
 MAX_ANNOTATIONS_BYTES = 256 * 1024
+_MAX_CACHED_CHARS = 128
 _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
 _NAME_VALIDATORS = {("", "namespaces"): validate_dns1123_label, ("", "services"): validate_dns1123_label}
 
@@ -62,9 +64,20 @@ def _validate_content(group: str, metadata: Metadata) -> Iterator[FieldError]:
     yield from _validate_finalizers(metadata.get("finalizers", ()), core=not group)
 
 
+def _validate_key(name: str) -> Sequence[str]:
+    """Validate a label key, an annotation key or a finalizer. The same few recur in all objects."""
+    return () if len(name) <= _MAX_CACHED_CHARS and _is_valid_key(name) else validate_qualified_name(name)
+
+
+@lru_cache(maxsize=256)
+def _is_valid_key(name: str) -> bool:
+    return not validate_qualified_name(name)
+
+
 def _validate_labels(labels: Mapping[str, str]) -> Iterator[FieldError]:
     for key, value in labels.items():
-        yield from (invalid("metadata.labels", key, message) for message in validate_qualified_name(key))
+        for message in _validate_key(key):
+            yield invalid("metadata.labels", key, message)
         yield from (invalid("metadata.labels", value, message) for message in validate_label_value(value))
 
 
@@ -72,7 +85,8 @@ def _validate_annotations(annotations: Mapping[str, str]) -> Iterator[FieldError
     size_bytes = 0
     for key, value in annotations.items():
         size_bytes += len(key.encode()) + len(value.encode())
-        yield from (invalid("metadata.annotations", key, message) for message in validate_qualified_name(key.lower()))
+        for message in _validate_key(key.lower()):
+            yield invalid("metadata.annotations", key, message)
     if size_bytes > MAX_ANNOTATIONS_BYTES:
         yield too_long("metadata.annotations", MAX_ANNOTATIONS_BYTES)
 
@@ -95,7 +109,8 @@ def _validate_owners(owners: list[Mapping[str, Any]]) -> Iterator[FieldError]:
 
 def _validate_finalizers(finalizers: list[str], *, core: bool) -> Iterator[FieldError]:
     for index, name in enumerate(finalizers):
-        yield from (invalid("metadata.finalizers", name, message) for message in validate_qualified_name(name))
+        for message in _validate_key(name):
+            yield invalid("metadata.finalizers", name, message)
         if core and not is_qualified_finalizer(name):
             detail = "name is neither a standard finalizer name nor is it fully qualified"
             yield invalid(f"metadata.finalizers[{index}]", name, detail)
@@ -119,6 +134,8 @@ def collect_metadata_warnings(resource: Resource, metadata: JsonObject, stored: 
 
 def _deduplicate_owners(metadata: JsonObject) -> list[str]:
     owners = metadata.get("ownerReferences", ())
+    if len(owners) < 2:
+        return []
     uids = Counter(str(owner.get("uid")) for owner in owners)
     repeated = sorted(uid for uid, count in uids.items() if count > 1)
     if not repeated:
