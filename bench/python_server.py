@@ -42,8 +42,8 @@ PARTS: Final = {
     "cookies": Workload("names that repeat, with cookies", replace(MIX, options=COOKIE), 1),
     "dnssec": Workload("names that repeat, with DNSSEC", Traffic(("address",) * 4 + ("nxdomain",), "NSEC"), 1),
     "tcp": Workload("names that repeat, over TCP", MIX, 1, mode="tcp"),
-    "new": Workload("names that never repeat", Traffic(("nxdomain",)), 0.4, repeats=False),
-    "wildcard": Workload("names that never repeat, below wildcards", Traffic(("wildcard",)), 0.4, repeats=False),
+    "new": Workload("names that never repeat", Traffic(("nxdomain",)), 0.9, repeats=False),
+    "wildcard": Workload("names that never repeat, below wildcards", Traffic(("wildcard",)), 0.9, repeats=False),
 }
 
 

@@ -11,14 +11,18 @@ from lib.zonemodel.name import WireName
 
 MAX_CACHE_BYTES: Final = 32 << 20
 
-_ENTRY_OVERHEAD_BYTES: Final = 300
+KEY_NAME_OFFSET: Final = 11
+"""The position of the QNAME in a query's key, after the transport and the header without its ID."""
+
+_ENTRY_OVERHEAD_BYTES: Final = 310
 """The memory of an entry's tuple, of the headers of its byte strings, and of its slot in a dictionary that just grew."""
 
-CachedResponse = tuple[int, bytes, bytes, int, WireName, int]
+CachedResponse = tuple[int, bytes, bytes, int, WireName, int, bytes]
 """A response without the parts that differ between two queries with the same key.
 
 The items are the size of the query, the response's header after the ID, its bytes from the root label of the QNAME up to
 the EDNS options, the size of those options, the apex of the zone, and the index of the QTYPE's counter.
+The last item is empty unless several names share the entry; `missing.py` describes it.
 Python unpacks only a plain tuple without a loop, so this is not a named tuple. Because it contains no container,
 the garbage collector does not scan it again.
 """
@@ -45,7 +49,7 @@ class ResponseCache:
         return entry
 
     def put(self, key: bytes, entry: CachedResponse) -> None:
-        size_bytes = len(key) + len(entry[2]) + _ENTRY_OVERHEAD_BYTES
+        size_bytes = len(key) + len(entry[2]) + len(entry[6]) + _ENTRY_OVERHEAD_BYTES
         if size_bytes > self._free_bytes:
             if size_bytes > self._generation_bytes:
                 return

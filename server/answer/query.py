@@ -48,6 +48,10 @@ class Query:
         return b"" if self.edns is None or self.edns.version else self.edns.options
 
     @property
+    def dnssec_ok(self) -> bool:
+        return self.edns is not None and self.edns.dnssec_ok
+
+    @property
     def needs_delegate(self) -> bool:
         """Whether this is a transfer request, a NOTIFY or a TSIG-signed query."""
         if self.malformed or self.question is None:

@@ -1,7 +1,8 @@
 """The complete query handler in Python. It is the slow path of the native data plane, and its reference.
 
-`Responder.respond` first looks in the cache of `cache.py`. Any other query is parsed, validated, looked up with
-`server.zone.lookup` and encoded. That is the only code that decides what a response contains.
+`Responder.respond` first looks in the cache of `cache.py`, also for an entry that missing names share (`missing.py`).
+Any other query is parsed, validated, looked up with `server.zone.lookup` and encoded.
+That is the only code that decides what a response contains.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from lib.zonemodel.rrset import RRset
 from server.answer.cache import MAX_CACHE_BYTES, ResponseCache
 from server.answer.chaos import CLASS_CHAOS, ChaosConfig
 from server.answer.forward import UpdateForwarder
+from server.answer.missing import find_shared, share
 from server.answer.query import Query, parse_query
 from server.answer.response import (
     BADCOOKIE,
@@ -123,16 +125,18 @@ class Responder:
         """
         name_end = packet.find(0, HEADER_BYTES)
         name, options_start = packet[HEADER_BYTES:name_end], name_end + _ROOT_TO_OPTIONS_BYTES
-        key = b"".join((_KEY_PREFIXES[transport], packet[2:HEADER_BYTES], name.lower(), packet[name_end:options_start]))
+        lowercase = name.lower()
+        key = b"".join((_KEY_PREFIXES[transport], packet[2:HEADER_BYTES], lowercase, packet[name_end:options_start]))
         catalog = self._catalog
         if self._generation != catalog.generation:
             # A change in one zone can affect the answers of others: through a CNAME, a DS record or a new zone cut.
             self._generation = catalog.generation
             self._cache.clear()
-        entry = self._cache.recent.get(key) or self._cache.revive(key)
+        cache = self._cache
+        entry = cache.recent.get(key) or cache.revive(key) or find_shared(cache, catalog, key, lowercase)
         if entry is None:
             return self._respond_anew(packet, client, transport, key)
-        query_bytes, header, records, options_bytes, apex, counter = entry
+        query_bytes, header, records, options_bytes, apex, counter, _ = entry
         options, padded = b"", False
         if query_bytes > options_start:
             try:
@@ -211,28 +215,36 @@ class Responder:
         if zone is None:
             return self._reject(query, question, NOT_READY)
         max_octets = self._limit_bytes(query)
-        answer = self._compute_answer(query, question, zone, _MAX_INLINE_OCTETS if query.transport else max_octets)
+        inline_octets = _MAX_INLINE_OCTETS if query.transport else max_octets
+        result = self._find_records(query, question, zone, inline_octets)
+        answer = encode_reply(result, question.name, inline_octets)
         if query.transport and len(answer.body) > _MAX_INLINE_OCTETS:
-            return DeferredReply(
-                lambda: self._build_reply(query, question, self._compute_answer(query, question, zone, max_octets))
-            )
+            return DeferredReply(lambda: self._answer_in_full(query, question, zone))
         opt = self._encode_opt(query)
         reply = self._assemble(query, question, answer, opt, max_octets)
         if not answer.is_drawn and _has_complete_key(query, question):
             options_bytes = len(query.response_options)
             records = reply[question.end - _ROOT_TO_RECORDS_BYTES : len(reply) - options_bytes]
             header = _shared(reply[2:HEADER_BYTES])
-            self._cache.put(key, (len(query.packet), header, records, options_bytes, zone.index.origin, counter))
+            shared = share(catalog, zone.index, key, question.name, result, dnssec_ok=query.dnssec_ok)
+            key, mentions = shared or (key, b"")
+            entry = (len(query.packet), header, records, options_bytes, zone.index.origin, counter, mentions)
+            self._cache.put(key, entry)
         return self._finish(reply, question.end, len(opt), query.padded)
 
-    def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
-        """Compute the answer, stopping early once it exceeds `max_octets`."""
+    def _answer_in_full(self, query: Query, question: Question, zone: Zone) -> bytes:
+        max_octets = self._limit_bytes(query)
+        result = self._find_records(query, question, zone, max_octets)
+        return self._build_reply(query, question, encode_reply(result, question.name, max_octets))
+
+    def _find_records(self, query: Query, question: Question, zone: Zone, max_octets: int) -> LookupResult:
+        """Return the records of the response, stopping early once they exceed `max_octets`."""
         reply = self._look_up(query, zone, question.name, question.qtype, max_octets)
         # A forwarder sets RD, and hands our answer to its client as it is. A resolver clears RD, and would discard the
         # records of other zones anyway (RFC 2181 section 5.4.1).
         if reply.next_name is not None and self._policy.follow_cnames and _recursion_desired(query.packet):
             reply = self._follow_chain(query, question.qtype, zone, reply, max_octets)
-        return encode_reply(reply, question.name, max_octets)
+        return reply
 
     def _follow_chain(self, query: Query, qtype: int, zone: Zone, part: LookupResult, max_octets: int) -> LookupResult:
         """Continue a chain whose first `part` leaves `zone`, for as long as the other served zones may answer."""
@@ -260,8 +272,7 @@ class Responder:
             reply.answer = [rrset for rrset in reply.answer if rrset.rdtype == chosen.rdtype]
         if self._policy.minimal_responses and qtype in SERVICE_TARGET_OFFSETS and not reply.authority:
             reply.additional.clear()
-        dnssec_ok = query.edns is not None and query.edns.dnssec_ok
-        if dnssec_ok and reply.chain and (proofs := DnssecProofs.from_index(index)):
+        if query.dnssec_ok and reply.chain and (proofs := DnssecProofs.from_index(index)):
             proofs.add_to(reply)
         return reply
 

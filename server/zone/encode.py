@@ -11,7 +11,6 @@ from typing import Final
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName
 from lib.zonemodel.rrset import RRset
-from server.zone.index import parent
 from server.zone.lookup import LookupResult
 
 _HEADER: Final = 12
@@ -21,9 +20,6 @@ _OWNER_POINTER: Final = b"\xc0\x0c"
 _RECORD_HEAD: Final = struct.Struct("!HHI")
 _MAX_POINTER_OFFSET: Final = 0x3FFF
 _MAX_MESSAGE_OCTETS: Final = 65535
-_ADDRESS_TYPES: Final = (rdtype.A, rdtype.AAAA)
-_MAX_SHARED_ADDRESSES: Final = 8
-"""This many addresses fit into any response, and bound the memory of `_encode_addresses`."""
 
 _MAX_POINTER_HOPS: Final = 8
 """Limit on chained compression pointers, because parsers reject long chains (RFC 9267 section 2)."""
@@ -83,18 +79,15 @@ class Answer:
 
 
 class AnswerEncoder:
-    """An encoder for the records that follow a question. It stops after the first record that exceeds `max_octets`.
+    """An encoder for the records that follow a question. It stops after the first record that exceeds `max_octets`."""
 
-    Names are compressed against `suffix`, which is the end of a QNAME of `qname_octets`.
-    """
-
-    def __init__(self, suffix: bytes, qname_octets: int, max_octets: int) -> None:
+    def __init__(self, qname: bytes, max_octets: int) -> None:
         self.max_octets = max_octets
         self.body = bytearray()
-        self._start = _HEADER + qname_octets + _QUESTION_TAIL
+        self._start = _HEADER + len(qname) + _QUESTION_TAIL
         self._offsets: dict[bytes, int] = {}
         self._hops: dict[bytes, int] = {}
-        self._unindexed = suffix
+        self._unindexed = qname
         """The part of the QNAME that is not in `_offsets` yet. Most answers have no name to compress."""
 
     def add(self, rrset: RRset, qname: bytes) -> int:
@@ -180,15 +173,7 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
     Encoding stops beyond `max_octets`, because such an answer is truncated anyway.
     """
     flags = reply.rcode | (AUTHORITATIVE if reply.authoritative else 0)
-    if reply.denial and len(reply.authority) == 1 and not reply.answer:
-        soa = reply.authority[0]
-        if qname != soa.owner and soa.rdatas[0].find(qname) < 0:
-            return _encode_denial(flags, soa, parent(qname), len(qname))
-    elif len(reply.answer) == 1 and not (reply.authority or reply.additional or reply.variant_signatures):
-        rrset = reply.answer[0]
-        if rrset.owner == qname and rrset.rdtype in _ADDRESS_TYPES and len(rrset.rdatas) <= _MAX_SHARED_ADDRESSES:
-            return _encode_addresses(flags, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
-    encoder = AnswerEncoder(qname, len(qname), max_octets)
+    encoder = AnswerEncoder(qname, max_octets)
     answers = encoder.add_all(reply.answer, qname)
     authorities = encoder.add_all(reply.authority, qname) if reply.authority else 0
     additionals = encoder.add_all(reply.glue, qname) if reply.glue else 0
@@ -200,30 +185,6 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
         additionals += encoder.add(rrset, qname)
     body, headers = bytes(encoder.body), encode_headers(flags, answers, authorities, additionals)
     return Answer(headers, body, tuple(trims[::-1]), bool(reply.variant_signatures))
-
-
-@lru_cache(maxsize=1024)
-def _encode_denial(flags: int, soa: RRset, qname_parent: WireName, qname_octets: int) -> Answer:
-    """Encode an answer that has only the SOA record, in which the QNAME does not occur.
-
-    Such an answer depends on the length of the first label but not on its content, so a flood of random names needs only
-    a few different ones. Callers share the result and must not change it.
-    """
-    encoder = AnswerEncoder(qname_parent, qname_octets, _MAX_MESSAGE_OCTETS)
-    authorities = encoder.add(soa, b"")
-    return Answer(encode_headers(flags, 0, authorities, 0), bytes(encoder.body))
-
-
-@lru_cache(maxsize=4096)
-def _encode_addresses(flags: int, type_: int, ttl_s: int, rdatas: tuple[bytes, ...]) -> Answer:
-    """Encode an answer that has only the addresses of the QNAME.
-
-    Such an answer does not depend on the name, so all names below a wildcard share it. Callers must not change it.
-    """
-    owner = WireName(b"\0")
-    encoder = AnswerEncoder(owner, len(owner), _MAX_MESSAGE_OCTETS)
-    answers = encoder.add(RRset(owner, type_, ttl_s, rdatas), owner)
-    return Answer(encode_headers(flags, answers, 0, 0), bytes(encoder.body))
 
 
 def _name_end(rdata: bytes, position: int) -> int:

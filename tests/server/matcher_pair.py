@@ -70,7 +70,8 @@ class MatcherPair:
     def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, list[Reply]]:
         """Return the response of the reference, that of native code, and those of the other ways through Python."""
         native = self.native.native.answer(packet, CLIENT, transport is Transport.TCP)
-        self._cached.answer(relative_of(packet), "2001:db8::1", transport)
+        for earlier in (sibling_of(packet), relative_of(packet)):
+            self._cached.answer(earlier, "2001:db8::1", transport)
         replies = (each.answer(packet, CLIENT, transport) for each in (*self._matchers, self._cached))
         expected, *others = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
         return expected, native, others
@@ -80,6 +81,11 @@ def relative_of(packet: bytes) -> bytes:
     """Return a query with the same cache key, but with another ID and the opposite letter case."""
     end = max(packet.find(0, 12), 12)
     return bytes(each ^ 0x55 for each in packet[:2]) + packet[2:12] + packet[12:end].swapcase() + packet[end:]
+
+
+def sibling_of(packet: bytes) -> bytes:
+    """Return a query for a name that differs in its first character. If that name is missing, its entry is shared."""
+    return packet[:13] + b"~" + packet[14:]
 
 
 def fixture_zones() -> list[Zone]:

@@ -20,7 +20,6 @@ from server.answer.responder import AnswerPolicy, Responder
 from server.protocol.cookie import ServerCookies
 from server.protocol.edns import OptionHandler
 from server.protocol.wire import Transport
-from server.zone import encode
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from server.zone.version import Zone
@@ -31,8 +30,8 @@ APEX = to_wire("a.test")
 RECORDS = "www A 192.0.2.1\nwww A 192.0.2.2\nwww HTTPS 1 .\n" + "".join(f"big A 10.0.0.{n}\n" for n in range(28))
 
 
-def zone(records=RECORDS, origin="a.test", soa="ns.example. host"):
-    text = f"$TTL 60\n@ SOA {soa} 1 2 3 4 5\n@ NS ns.example.\n{records}"
+def zone(records=RECORDS, origin="a.test"):
+    text = f"$TTL 60\n@ SOA ns.example. host 1 2 3 4 5\n@ NS ns.example.\n{records}"
     return Zone(ZoneIndex.from_zone(parse_zone_text(text, origin, origin)))
 
 
@@ -140,11 +139,13 @@ def test_flood_of_new_names_is_bounded_and_evicts_no_name_in_use(catalog, lookup
     for packet in flood:
         respond(packet, CLIENT)
         respond(popular, CLIENT)
-    assert lookups.call_count == len(flood) + 1
+    assert lookups.call_count == 2  # The missing names share one.
 
 
-def test_memory_stays_below_the_limit(catalog):
-    limit_bytes, packet = 200_000, query("www.a.test")
+@pytest.mark.parametrize("prefix", ["", "missing."])
+def test_memory_stays_below_the_limit(catalog, prefix):
+    catalog.replace(zone("".join(f"{number:04} A 192.0.2.1\n" for number in range(1500))))
+    limit_bytes, packet = 200_000, query(f"{prefix}www.a.test")
     respond = Responder(catalog, AnswerPolicy(cache_bytes=limit_bytes)).respond
     tracemalloc.start()
     try:
@@ -154,28 +155,3 @@ def test_memory_stays_below_the_limit(catalog):
     finally:
         tracemalloc.stop()
     assert limit_bytes / 3 < peak_bytes < limit_bytes
-
-
-def test_names_below_a_wildcard_share_its_encoded_addresses(catalog, monkeypatch):
-    catalog.replace(zone("*.w A 192.0.2.7\n*.w A 192.0.2.8\n*.v 61 A 192.0.2.7\n*.v 61 A 192.0.2.8"))
-    encoders = Mock(wraps=encode.AnswerEncoder)
-    monkeypatch.setattr(encode, "AnswerEncoder", encoders)
-    respond = Responder(catalog, AnswerPolicy()).respond
-    for name, ttl_s in (("a.w", 60), ("longer.w", 60), ("b.c.w", 60), ("a.v", 61), ("b.v", 61)):
-        (rrset,) = dns.message.from_wire(respond(query(f"{name}.a.test"), CLIENT)).answer
-        assert (str(rrset.name), rrset.ttl) == (f"{name}.a.test.", ttl_s)
-        assert sorted(map(str, rrset)) == ["192.0.2.7", "192.0.2.8"]
-    assert encoders.call_count <= 2
-
-
-def test_denials_share_the_encoded_soa_unless_it_contains_their_name(catalog, monkeypatch):
-    catalog.replace(zone("", soa="ns1 host.ns2"))
-    encoders = Mock(wraps=encode.AnswerEncoder)
-    monkeypatch.setattr(encode, "AnswerEncoder", encoders)
-    respond = Responder(catalog, AnswerPolicy()).respond
-    replies = {label: respond(query(f"{label}.a.test"), CLIENT) for label in ("abc", "def", "ghi", "ns1", "ns2")}
-    assert encoders.call_count <= 3
-    for reply in replies.values():
-        soa = dns.message.from_wire(reply).authority[0][0]
-        assert (str(soa.mname), str(soa.rname)) == ("ns1.a.test.", "host.ns2.a.test.")
-    assert len(replies["ns1"]) == len(replies["ns2"]) == len(replies["abc"]) - len("\x03ns1")
