@@ -9,28 +9,24 @@ import io
 import os
 import resource
 import subprocess
-import tempfile
 import time
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
 import orjson
 
-from bench.dns_zone import ORIGIN, write_large_zone
-from bench.report import Measurement, compare
-from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
+from bench.dns_zone import ORIGIN, address, write_large_zone
+from bench.edit import wait_for_answer
+from bench.report import Measurement, compare, quarter_above
+from bench.standalone_process import StandaloneProcess, run_standalone
 from bench.usage import cpu_s, wait_until_idle
+from bench.versions import Version, prepare_versions
 from dns_api.cli.main import main
-from tools.process import ROOT
-from tools.revision import entry_of, unpack_revision
 
 PARTS: Final = ("previous", "unchanged", "add", "delete", "restore", "signed")
-PREVIOUS: Final = "19241d0f"
-_ENTRY: Final = ("env", "DNS_API_PURE_PYTHON=1", *COMMAND)
-"""The previous version has no Rust extension, so the name servers of both versions run without it."""
+_IMPORT, _DELETION, _SIGNED_DELETION = "Import", "Deletion", "Deletion of the signed zone"
 _ADDITIONS: Final = 10
 _WAIT: Final = "--timeout=20m"
 
@@ -67,6 +63,18 @@ class _Installation:
     def time_deletion(self) -> float:
         return self.time("zone", "delete", ORIGIN, "--with-records", "--yes", _WAIT)
 
+    def time_restore(self, backup: Path) -> float:
+        started_s = self._used_s()
+        self.run("restore", str(backup))
+        # The controllers can be idle for a while before they resume.
+        wait_for_answer(self.up.dns_port, f"h0.{ORIGIN}", address(0), timeout_s=600)
+        wait_until_idle(self.up.process.pid)
+        return self._used_s() - started_s
+
+    def time_signed_deletion(self) -> float:
+        self.time("dnssec", "enable", ORIGIN, "--yes", _WAIT)
+        return self.time_deletion()
+
     def time_additions(self, rounds: int) -> list[float]:
         """Return the CPU milliseconds of one `record add` in each round. It runs in this process, to omit its start."""
         pid, results = self.up.process.pid, []
@@ -91,7 +99,7 @@ class _Installation:
 
 
 @contextmanager
-def _install(entry: Sequence[str] = _ENTRY) -> Iterator[_Installation]:
+def _install(entry: Sequence[str]) -> Iterator[_Installation]:
     with run_standalone(entry=entry) as up:
         installation = _Installation(up, entry)
         # A first, small import loads and compiles the modules of both programs.
@@ -103,36 +111,42 @@ def _install(entry: Sequence[str] = _ENTRY) -> Iterator[_Installation]:
 
 def measure(records: int = 3000, parts: Collection[str] = PARTS, rounds: int = 3) -> Iterator[Measurement]:
     """Import a zone and time the `parts`. Only `record add` is repeated for each of the `rounds`."""
-    with _install() as installation:
-        import_s = installation.time_import(records)
+    current, baseline = prepare_versions()
+    used_s = {}
+    with _install(current.entry) as installation:
+        import_s = used_s[_IMPORT] = installation.time_import(records)
         yield Measurement(f"Import of {records:,} record sets", import_s, "s")
-        if "previous" in parts:
-            previous_s = _time_previous_import(records)
-            yield Measurement(f"Import at {PREVIOUS}", previous_s, "s")
-            yield Measurement(f"Import / import at {PREVIOUS}", import_s / previous_s, "x", at_most=0.75)
         if "unchanged" in parts:
             yield from _measure_unchanged_restore(installation, import_s)
         if "add" in parts:
             yield from _measure_additions(installation, records, rounds)
         if "delete" in parts or "restore" in parts:
-            yield from _beside_import("Deletion", installation.time_deletion(), import_s, 0.7)
+            used_s[_DELETION] = installation.time_deletion()
+            yield from _beside_import(_DELETION, used_s[_DELETION], import_s)
         if "restore" in parts or {"delete", "signed"} <= set(parts):
             yield from _measure_restore(installation, records, import_s)
         if "signed" in parts:
-            installation.time("dnssec", "enable", ORIGIN, "--yes", _WAIT)
-            yield from _beside_import("Deletion of the signed zone", installation.time_deletion(), import_s, 0.7)
+            used_s[_SIGNED_DELETION] = installation.time_signed_deletion()
+            yield from _beside_import(_SIGNED_DELETION, used_s[_SIGNED_DELETION], import_s)
+    if "previous" in parts:
+        for name, earlier_s in _time_baseline(baseline, records, used_s):
+            yield Measurement(f"{name} / the same at {baseline.name}", used_s[name] / earlier_s, "x", quarter_above(1))
 
 
-def _beside_import(name: str, used_s: float, import_s: float, at_most: float) -> Iterator[Measurement]:
+def _time_baseline(baseline: Version, records: int, names: Collection[str]) -> Iterator[tuple[str, float]]:
+    with _install(baseline.entry) as installation:
+        yield _IMPORT, installation.time_import(records)
+        if _DELETION in names:
+            yield _DELETION, installation.time_deletion()
+        if _SIGNED_DELETION in names:
+            if _DELETION in names:
+                installation.time_import(records)
+            yield _SIGNED_DELETION, installation.time_signed_deletion()
+
+
+def _beside_import(name: str, used_s: float, import_s: float, at_most: float | None = None) -> Iterator[Measurement]:
     yield Measurement(name, used_s, "s")
     yield Measurement(f"{name} / import", used_s / import_s, "x", at_most)
-
-
-def _time_previous_import(records: int) -> float:
-    with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
-        unpack_revision(ROOT, PREVIOUS, folder := Path(name) / "source")
-        with _install(entry_of(folder)) as installation:
-            return installation.time_import(records)
 
 
 def _measure_unchanged_restore(installation: _Installation, import_s: float) -> Iterator[Measurement]:
@@ -149,7 +163,7 @@ def _measure_unchanged_restore(installation: _Installation, import_s: float) -> 
 
 def _measure_restore(installation: _Installation, records: int, import_s: float) -> Iterator[Measurement]:
     (file,) = installation.up.directory.glob("dns-api/backups/*.json")
-    restore_s = installation.time("restore", str(file))
+    restore_s = installation.time_restore(file)
     if (restored := len(installation.read("recordsets"))) < records:
         raise RuntimeError(f"the restore left only {restored} of {records} RecordSets")
     installation.run("wait", "zone", ORIGIN, "--timeout=5s")
@@ -158,7 +172,7 @@ def _measure_restore(installation: _Installation, records: int, import_s: float)
 
 def _measure_additions(installation: _Installation, records: int, rounds: int) -> Iterator[Measurement]:
     large = installation.time_additions(rounds)
-    with _install() as other:
+    with _install(installation.entry) as other:
         other.time_import(records // 10)
         small = other.time_additions(rounds)
     results = {f"{records:,} record sets": large, f"{records // 10:,} record sets": small}

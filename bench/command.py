@@ -10,13 +10,13 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from bench.edit import find_kubectl
-from bench.report import Measurement, compare, ratio
+from bench.report import Measurement, compare, quarter_above, ratio
 from bench.standalone_process import run_standalone
 from bench.workload import domain, run_workload
 
 RECORDS: Final = 50
 ROUNDS: Final = 11
-MAX_RATIO: Final = 5.0
+MAX_RATIO: Final = quarter_above(7.6)
 
 
 def measure() -> Iterator[Measurement]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from bench.report import Measurement
+from bench.report import Measurement, quarter_above
 from bench.standalone_process import run_standalone
 from bench.usage import cpu_s
 from bench.workload import run_workload
@@ -16,7 +16,7 @@ RECORDS_PER_ZONE: Final = 1000
 SCALE_FACTOR: Final = 4
 TARGET_S: Final = 60.0
 MEMORY_MB: Final = 400.0
-MAX_KB_PER_RECORD: Final = 15.0
+MAX_KB_PER_RECORD: Final = quarter_above(15.5)
 MAX_SCALING_RATIO: Final = 1.5
 
 

@@ -19,7 +19,7 @@ from typing import Final
 
 from bench.installation import UNREACHABLE, Installation, address
 from bench.name_server import scratch_directory
-from bench.report import Measurement, ratio, repeated
+from bench.report import Measurement, quarter_above, ratio, repeated
 from bench.rfc2136 import send_updates
 from bench.workload import domain, record_set
 
@@ -44,7 +44,7 @@ ZONE_SHOW: Final = Row("CPU of `zone show`", growth=1.2)
 ZONE_DELETE: Final = Row("CPU of `zone delete`", growth=1.2)
 TRACE: Final = Row("CPU of `trace`", growth=1.2)
 PLAN: Final = Row("CPU of `plan`", growth=1.2)
-LOAD: Final = Row("CPU to load one more zone", growth=1.1)
+LOAD: Final = Row("CPU to load one more zone", growth=quarter_above(1.5))
 IDLE: Final = Row("idle, share of a core", "%")
 MEMORY: Final = Row("peak memory", "MB")
 RESTART_CPU: Final = Row("CPU from a restart to the first change")

@@ -12,9 +12,12 @@ from pathlib import Path
 from typing import Any
 
 from bench.name_server import LOAD_CORE, SERVER_CORE, ServerProcess
+from bench.report import quarter_below
 from tools.ports import free_port
 
 CRATE_DIR = Path(__file__).resolve().parent / "generator"
+ECHO_SHARE = quarter_below(0.87)
+"""The share of the echo server's rate that dns-api must reach."""
 
 
 @cache

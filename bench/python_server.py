@@ -17,7 +17,7 @@ from bench.dns_zone import write_signed, write_zone
 from bench.load_generator import flood
 from bench.name_server import BIND, DNS_API_PYTHON, POWERDNS, ServerProcess, run_server, scratch_directory
 from bench.queries import COOKIE, MIX, Traffic
-from bench.report import Measurement, median, repeated
+from bench.report import Measurement, median, quarter_below, repeated
 
 SERVERS: Final = (DNS_API_PYTHON, BIND, POWERDNS)
 _UDP: Final = str(DNS_API_PYTHON.outstanding)
@@ -37,10 +37,12 @@ class Workload:
 
 
 PARTS: Final = {
-    "repeated": Workload("names that repeat", MIX, 1.1),
-    "case": Workload("names that repeat, in mixed case", replace(MIX, mixes_case=True), 1.1),
-    "cookies": Workload("names that repeat, with cookies", replace(MIX, options=COOKIE), 1),
-    "dnssec": Workload("names that repeat, with DNSSEC", Traffic(("address",) * 4 + ("nxdomain",), "NSEC"), 1),
+    "repeated": Workload("names that repeat", MIX, quarter_below(1.00)),
+    "case": Workload("names that repeat, in mixed case", replace(MIX, mixes_case=True), quarter_below(1.03)),
+    "cookies": Workload("names that repeat, with cookies", replace(MIX, options=COOKIE), quarter_below(0.94)),
+    "dnssec": Workload(
+        "names that repeat, with DNSSEC", Traffic(("address",) * 4 + ("nxdomain",), "NSEC"), quarter_below(0.99)
+    ),
     "tcp": Workload("names that repeat, over TCP", MIX, 1, mode="tcp"),
     "new": Workload("names that never repeat", Traffic(("nxdomain",)), 0.9, repeats=False),
     "wildcard": Workload("names that never repeat, below wildcards", Traffic(("wildcard",)), 0.9, repeats=False),

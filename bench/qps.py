@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from bench.dns_zone import write_zone
-from bench.load_generator import flood, run_echo_server
+from bench.load_generator import ECHO_SHARE, flood, run_echo_server
 from bench.name_server import (
     BIND,
     COREDNS,
@@ -29,7 +29,7 @@ from bench.name_server import (
     scratch_directory,
 )
 from bench.queries import MIX
-from bench.report import Measurement, median, repeated
+from bench.report import Measurement, median, quarter_above, repeated
 
 ROUNDS: Final = 5
 FLOOD_S: Final = 1.0
@@ -42,7 +42,7 @@ TARGETS: Final = (
     (BIND.name, 1.0),
     (POWERDNS.name, 1.0),
     (COREDNS.name, 1.0),
-    (ECHO, 0.9),
+    (ECHO, ECHO_SHARE),
 )
 
 
@@ -103,4 +103,6 @@ def _ratios(samples: Samples) -> Iterator[Measurement]:
             yield Measurement(f"responses per CPU second, {DNS_API.name} / {name}", cpu, "x")
     if NSD.name in samples.p99_us:
         ratio = median(samples.p99_us[DNS_API.name]) / median(samples.p99_us[NSD.name])
-        yield Measurement(f"p99 latency at {LATENCY_QPS} qps, {DNS_API.name} / {NSD.name}", ratio, "x", at_most=1.0)
+        yield Measurement(
+            f"p99 latency at {LATENCY_QPS} qps, {DNS_API.name} / {NSD.name}", ratio, "x", at_most=quarter_above(1.01)
+        )

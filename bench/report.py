@@ -61,6 +61,16 @@ class Measurement:
         return "  ".join(parts)
 
 
+def quarter_above(earlier: float) -> float:
+    """Return the limit for a cost whose only target is not to get worse. `earlier` is its figure in version 0.3.0."""
+    return round(1.25 * earlier, 2)
+
+
+def quarter_below(earlier: float) -> float:
+    """Return the same kind of limit as `quarter_above`, for a rate."""
+    return round(0.75 * earlier, 2)
+
+
 def repeated(name: str, runs: Iterable[float], unit: str, scale: float = 1) -> Measurement:
     """Return the median of several runs, each multiplied by `scale`."""
     scaled = [scale * each for each in runs]

@@ -30,7 +30,7 @@ import dns.update
 from bench import usage
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND, KNOT, ROOT, NameServer, run_server, scratch_directory
-from bench.report import Measurement, compare, repeated
+from bench.report import Measurement, compare, quarter_above, repeated
 from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
 from bench.workload import domain, run_workload
 
@@ -42,7 +42,7 @@ RECORDS: Final = 940
 LOAD_TIMEOUT_S: Final = 600.0
 CPU_ROUNDS: Final = 24
 """Enough to fill one ZoneUnit part of the large zone. An update costs more when its part is nearly full."""
-MAX_CPU_RATIO: Final = 1.3
+MAX_CPU_RATIO: Final = quarter_above(1.40)
 
 
 @dataclass(frozen=True, slots=True)

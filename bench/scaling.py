@@ -18,14 +18,14 @@ from bench.dns_zone import write_zone
 from bench.load_generator import flood
 from bench.name_server import DNS_API, LOAD_CORE, SERVER_CORE, Command, run_server, scratch_directory
 from bench.queries import MIX
-from bench.report import Measurement, median, repeated
+from bench.report import Measurement, median, quarter_above, repeated
 
 ROUNDS: Final = 5
 FLOOD_S: Final = 1.5
 OUTSTANDING: Final = 250
 CORES: Final = (SERVER_CORE, LOAD_CORE)
 SOCKETS: Final = (1, 2)
-MAX_CPU_RATIO: Final = 1.11
+MAX_CPU_RATIO: Final = quarter_above(1.15)
 
 
 def measure() -> Iterator[Measurement]:

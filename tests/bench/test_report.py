@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from bench import everyday, fleet, report
+from pathlib import Path
+
+from bench import everyday, fleet, report, writes
+from bench.feature_site import Cost
 from bench.name_server import describe_build
 from bench.report import Measurement, compare
+from bench.versions import Version
 
 
 def test_comparison_shows_the_median_and_range_of_paired_runs() -> None:
@@ -37,6 +41,20 @@ def test_fleet_table_checks_a_target_only_if_its_programs_ran() -> None:
         "| memory | 80 |  | 200 | smallest / external-dns = 2.50: **misses** 2 |",
         "| CPU |  | 30 |  |  |",
     ]
+
+
+def test_write_is_judged_by_its_share_of_the_earlier_cpu_time_and_memory() -> None:
+    costs = {Version("new", Path()): Cost(4, 210), Version("old", Path()): Cost(10, 200)}
+    assert report.render_table(writes.compare_costs("Import", costs, 0.45)).splitlines()[2:] == [
+        "| Import: CPU, s | 4.00 | 10.00 | 0.40 x |  | at most 0.45 x | PASS |",
+        "| Import: peak memory, MB | 210.00 | 200.00 | 1.05 x |  | at most 1 x | FAIL |",
+    ]
+
+
+def test_known_loss_fails_only_when_it_is_a_quarter_worse() -> None:
+    costs = [Measurement("cost", each, "x", at_most=report.quarter_above(8)) for each in (10, 10.1)]
+    rates = [Measurement("rate", each, "x", at_least=report.quarter_below(8)) for each in (6, 5.9)]
+    assert [each.result for each in costs + rates] == ["PASS", "FAIL", "PASS", "FAIL"]
 
 
 def test_negative_ratio_misses_its_target() -> None:
