@@ -79,8 +79,8 @@ COMMANDS: Final = {name: command for commands in ALL_TASKS.values() for name, co
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
 COMMAND_EXTRAS: Final = {"manager": "standalone"}
 """Commands that use several extras, and the extra that installs all of them."""
-_COMMANDS_WITH_LOGS: Final = frozenset({"manager", "server", "up", "update-gateway", "plan"})
-"""The services, and `plan`, which loads structlog through admission."""
+_COMMANDS_WITH_LOGS: Final = frozenset({"manager", "server", "up", "update-gateway", "plan", "zone import"})
+"""The services, and the commands that load structlog through admission."""
 
 
 @contextmanager
@@ -218,10 +218,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
         with exit_on_missing_extra(f"dns-api {command_name}", COMMAND_EXTRAS.get(command_name)):
             if arguments is None and command_name in QUICK_COMMANDS:
                 prepare_quick_command(command_name)
-            if arguments is None and command_name in _COMMANDS_WITH_LOGS:
+            subcommand = _find_subcommand(args, command_name)
+            if arguments is None and not _COMMANDS_WITH_LOGS.isdisjoint((command_name, f"{command_name} {subcommand}")):
                 import_structlog()
             with _start_early(args) if arguments is None else nullcontext() as early:
-                build_app(command_name, _find_subcommand(args, command_name))(args, prog_name="dns-api", obj=early)
+                build_app(command_name, subcommand)(args, prog_name="dns-api", obj=early)
     except KeyboardInterrupt:  # The command has not installed its own signal handlers.
         raise SystemExit(EXIT_INTERRUPTED) from None
     except MemoryError:

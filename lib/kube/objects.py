@@ -268,7 +268,7 @@ def field_text(obj: Mapping[str, Any], path: str) -> str:
     """Return the value at a dotted path as the text that a field selector compares. A missing value is empty."""
     value: Any = obj
     for part in path.split("."):
-        value = value.get(part) if isinstance(value, Mapping) else None
+        value = value.get(part) if isinstance(value, (dict, Mapping)) else None  # The test for a dict is much faster.
     if value is None:
         return ""
     if isinstance(value, bool):

@@ -27,8 +27,8 @@ from tools.control_plane import binary_dir
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(binary_dir() is not None, reason="breaks the embedded API")]
 
 DOMAIN = "big.test"
-SIZE = 120
-WRITES_BEFORE_FAULT = 40
+SIZE = 200
+WRITES_BEFORE_FAULT = 70
 Fault = Callable[[], AbstractContextManager[None]]
 
 

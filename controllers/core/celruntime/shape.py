@@ -234,6 +234,12 @@ DYNAMIC_BOUND: Final = SizeBound(MAX_TEXT_BYTES, MAX_ITEMS, MAX_INPUT_BYTES)
 
 
 _INTEGER_BITS: Final = 63
+_LISTS: Final = (list, tuple)
+_NUMBERS: Final = (int, float)
+_MAPS: Final = (dict, Mapping)  # The test for a dict is much faster than that for an abstract class.
+
+type _Path = str | tuple[_Path, str | int]
+"""A variable, or a path and one more key or index. It becomes text only for an error."""
 
 
 class InputError(ValueError):
@@ -259,33 +265,34 @@ class _InputConverter:
     def __init__(self, *, bounded: bool) -> None:
         self._bounded = bounded
         self._weight = 0
+        self._max_weight = MAX_INPUT_BYTES if bounded else math.inf
 
-    def read(self, value: object, shape: Shape, path: str, depth: int) -> Any:
-        self._add_weight(VALUE_OVERHEAD_BYTES, path)
+    def read(self, value: object, shape: Shape, path: _Path, depth: int) -> Any:
+        self._weight += VALUE_OVERHEAD_BYTES
+        if self._weight > self._max_weight:
+            raise _total_size_error(path)
         if depth > MAX_DEPTH:
-            raise InputError(f"{path} is nested more than {MAX_DEPTH} levels deep")
-        match value:
-            case str():
-                return self._read_string(value, shape, path)
-            case dict() | Mapping():  # The test for a dict is much faster than that for an abstract class.
-                return self._read_object(value, shape, path, depth)
-            case list() | tuple():
-                self._check_item_count(len(value), shape, path)
-                element = (shape.element if shape.kind is ShapeKind.LIST else None) or ANY
-                return [self.read(item, element, f"{path}[{index}]", depth + 1) for index, item in enumerate(value)]
-            case None | bool():
-                return value
-            case int() | float():
-                return _convert_number(value, shape, path)
-            case _:
-                raise InputError(f"{path} is not a JSON value")
+            raise InputError(f"{_format(path)} is nested more than {MAX_DEPTH} levels deep")
+        if isinstance(value, str):
+            return self._read_string(value, shape, path)
+        if isinstance(value, _LISTS):
+            self._check_item_count(len(value), shape, path)
+            element = (shape.element if shape.kind is ShapeKind.LIST else None) or ANY
+            return [self.read(item, element, (path, index), depth + 1) for index, item in enumerate(value)]
+        if value is None or isinstance(value, bool):
+            return value
+        if isinstance(value, _NUMBERS):
+            return _convert_number(value, shape, path)
+        if isinstance(value, _MAPS):
+            return self._read_object(value, shape, path, depth)
+        raise InputError(f"{_format(path)} is not a JSON value")
 
-    def _read_object(self, value: Mapping[Any, Any], shape: Shape, path: str, depth: int) -> dict[str, Any]:
+    def _read_object(self, value: Mapping[Any, Any], shape: Shape, path: _Path, depth: int) -> dict[str, Any]:
         if shape.kind is ShapeKind.OBJECT:
             fields = shape.fields
             members = {key: value.get(shape.aliases.get(key, key)) for key in fields} if shape.aliases else value
             return {
-                key: self.read(item, fields[key], f"{path}.{key}", depth + 1)
+                key: self.read(item, fields[key], (path, key), depth + 1)
                 for key, item in members.items()
                 if item is not None and key in fields
             }
@@ -293,34 +300,42 @@ class _InputConverter:
         element = (shape.element if shape.kind is ShapeKind.MAP else None) or ANY
         for key in value:
             self._read_string(str(key), TEXT, path)
-        return {str(key): self.read(item, element, f"{path}.{key}", depth + 1) for key, item in value.items()}
+        return {str(key): self.read(item, element, (path, str(key)), depth + 1) for key, item in value.items()}
 
-    def _read_string(self, value: str, shape: Shape, path: str) -> str:
+    def _read_string(self, value: str, shape: Shape, path: _Path) -> str:
         if "\0" in value:  # the engine would truncate the string at the NUL
-            raise InputError(f"{path} contains a NUL character")
+            raise InputError(f"{_format(path)} contains a NUL character")
         max_bytes = shape.max_bytes if shape.kind is ShapeKind.TEXT else MAX_TEXT_BYTES
         try:
             octets = len(value) if value.isascii() else len(value.encode())
         except UnicodeEncodeError:
-            raise InputError(f"{path} contains an unpaired surrogate") from None
+            raise InputError(f"{_format(path)} contains an unpaired surrogate") from None
         if self._bounded and octets > max_bytes:
-            raise InputSizeError(f"{path} must be at most {max_bytes} bytes, got {octets}")
-        self._add_weight(octets, path)
+            raise InputSizeError(f"{_format(path)} must be at most {max_bytes} bytes, got {octets}")
+        self._weight += octets
+        if self._weight > self._max_weight:
+            raise _total_size_error(path)
         return value
 
-    def _check_item_count(self, items: int, shape: Shape, path: str) -> None:
+    def _check_item_count(self, items: int, shape: Shape, path: _Path) -> None:
         if self._bounded and items > shape.max_items:
-            raise InputSizeError(f"{path} must have at most {shape.max_items} items, got {items}")
-
-    def _add_weight(self, octets: int, path: str) -> None:
-        self._weight += octets
-        if self._bounded and self._weight > MAX_INPUT_BYTES:
-            raise InputError(f"total input size exceeds {MAX_INPUT_BYTES} bytes at {path}")
+            raise InputSizeError(f"{_format(path)} must have at most {shape.max_items} items, got {items}")
 
 
-def _convert_number(value: float, shape: Shape, path: str) -> float:
+def _format(path: _Path) -> str:
+    if isinstance(path, str):
+        return path
+    parent, step = path
+    return f"{_format(parent)}[{step}]" if isinstance(step, int) else f"{_format(parent)}.{step}"
+
+
+def _total_size_error(path: _Path) -> InputError:
+    return InputError(f"total input size exceeds {MAX_INPUT_BYTES} bytes at {_format(path)}")
+
+
+def _convert_number(value: float, shape: Shape, path: _Path) -> float:
     if isinstance(value, int) and value.bit_length() > _INTEGER_BITS:
-        raise InputError(f"{path} does not fit in 64 bits")
+        raise InputError(f"{_format(path)} does not fit in 64 bits")
     if not math.isfinite(value):
-        raise InputError(f"{path} is not a finite number")
+        raise InputError(f"{_format(path)} is not a finite number")
     return float(value) if shape.kind is ShapeKind.NUMBER else value

@@ -10,7 +10,8 @@ from dns_api.operations.output.progress import ProgressCallback
 from lib.base.ratelimit import map_concurrently
 from lib.kube.batch import batching
 
-MAX_CONCURRENT_WRITES: Final = 32
+MAX_CONCURRENT_WRITES: Final = 64
+"""The size of a batch. On Kubernetes, the client sends at most half of these to one namespace at a time."""
 
 
 class BulkWriter:

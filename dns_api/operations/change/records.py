@@ -326,7 +326,7 @@ def is_served(obj: Manifest | None) -> WaitState:
     if obj is None:
         return WaitState(False, "it was deleted", terminal=True)
     status = summarize_status(obj)
-    if status in (ObjectStatus.DISABLED, ObjectStatus.FALLBACK):
+    if status in (ObjectStatus.LIVE, ObjectStatus.DISABLED, ObjectStatus.FALLBACK):
         return WaitState(True)
     reason = next(iter(pending_reasons(obj, plain=True)), status)
     if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.
@@ -339,7 +339,7 @@ def is_served(obj: Manifest | None) -> WaitState:
     # A RecordSet that overrides an included record is in conflict until the manager has deleted the copy of that
     # record. This conflict is temporary, so keep waiting.
     is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason
-    return WaitState(status == ObjectStatus.LIVE, reason, parse_conditions(obj).is_rejected and not is_overriding)
+    return WaitState(False, reason, parse_conditions(obj).is_rejected and not is_overriding)
 
 
 async def wait_for_changes(
@@ -378,6 +378,7 @@ async def _wait_until_served(
         # A new RecordSet is in conflict until the RecordSet that it replaces is gone. Keep waiting in that case.
         waiting = (
             obj
+            and vacated
             and not vacated.isdisjoint(_name_and_hostnames(obj))
             and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
         )

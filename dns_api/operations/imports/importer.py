@@ -19,7 +19,6 @@ from controllers.api.provider import parse_provider
 from controllers.audit.records import record_set_warnings
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
-from controllers.providers.external.registration import EXTERNAL
 from controllers.providers.registration import ProviderRegistration
 from controllers.providers.shared.record_style import AliasRequest, UnsupportedAliasError, ZoneIdRequiredError
 from controllers.providers.shared.source_zone import (
@@ -144,6 +143,12 @@ def import_zone(zone: ZoneData | SourceZone, target: ImportTarget, limit: int | 
     return _Importer(source, target).run(limit)
 
 
+def _external_provider() -> ProviderRegistration:
+    from controllers.providers.external.registration import EXTERNAL  # Slow to import, and rarely needed.
+
+    return EXTERNAL
+
+
 def _load_contract(provider: ProviderRegistration, ref: ProviderRef) -> Contract:
     contract = ContractCache().resolve(parse_provider(provider.provider_manifest()), ref)
     if not isinstance(contract, Contract):
@@ -165,9 +170,11 @@ class _Importer:
         provider = find_registration(target.provider.name)
         if provider is None:
             self._warnings.append(f"{target.provider.name} is not built in, so its own rules are not checked")
-        self._provider = provider or EXTERNAL
+        self._provider = provider or _external_provider()
         self._style = self._provider.records
-        self._contract = _load_contract(self._provider, target.provider if provider else EXTERNAL.binding.provider)
+        self._contract = _load_contract(
+            self._provider, target.provider if provider else self._provider.binding.provider
+        )
         self._same_provider = target.provider.name == source.provider
         self._adopted_id = target.adopted_id or (source.zone_id if self._same_provider else None)
         self._adopts = bool(self._adopted_id or self._provider.finds_zones_by_domain)

@@ -18,6 +18,7 @@ from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import get_conditions
+from lib.base.json_memo import memoize_json
 from lib.kube.objects import Manifest, ObjectKey, ObjectMeta
 from lib.zonemodel.name import Fqdn
 
@@ -60,12 +61,21 @@ def parse_conditions(manifest: Mapping[str, Any]) -> StoredConditions:
 
     The rest of the object can be malformed. The conditions of such an object usually say what is wrong with it.
     """
+    generation = manifest.get("metadata", {}).get("generation", 0)
+    if not (found := get_conditions(manifest)):
+        return StoredConditions((), generation)
+    return StoredConditions(_parse_items([found, manifest["status"].get("observedGeneration") or None]), generation)
+
+
+@memoize_json
+def _parse_items(status: list[Any]) -> tuple[Condition, ...]:
+    """Parse the list of conditions and the generation in a status. The RecordSets of a bulk write have equal ones."""
+    found, observed = status
     conditions = []
-    for each in get_conditions(manifest):
-        defaults = {"reason": "", "observedGeneration": manifest["status"].get("observedGeneration") or None}
+    for each in found:
         with suppress(ValueError):
-            conditions.append(Condition.model_validate(defaults | each))
-    return StoredConditions(tuple(conditions), manifest.get("metadata", {}).get("generation", 0))
+            conditions.append(Condition.model_validate({"reason": "", "observedGeneration": observed} | each))
+    return tuple(conditions)
 
 
 @dataclass(frozen=True)

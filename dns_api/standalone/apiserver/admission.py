@@ -8,18 +8,20 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
+from itertools import count
 
 import structlog
 
 from dns_api.standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
 from dns_api.standalone.resource import JsonObject
 from dns_api.standalone.status import ApiError, internal_error
-from lib.base import system
 from lib.base.fairness import next_stage
 
 log = structlog.get_logger()
 
 AdmissionHandler = Callable[[JsonObject], Awaitable[JsonObject]]
+_REVIEW_NUMBERS = count()
+"""A review's UID only pairs it with its response in this process, and a random one would cost a system call."""
 
 
 class Operation(StrEnum):
@@ -95,7 +97,7 @@ def _build_request(
     kind = {"group": resource.group, "version": resource.version, "kind": resource.kind}
     location = {"group": resource.group, "version": resource.version, "resource": resource.plural}
     request: JsonObject = {
-        "uid": system.new_uid(),
+        "uid": f"00000000-0000-4000-8000-{next(_REVIEW_NUMBERS):012x}",
         "kind": kind,
         "resource": location,
         "requestKind": kind,

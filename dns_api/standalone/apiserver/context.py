@@ -42,7 +42,7 @@ class ApiContext:
     admission: AdmissionChain = field(default_factory=AdmissionChain)
     now: Callable[[], str] = format_now
     frames: FIFOCache[Hashable, bytes] = field(default_factory=lambda: FIFOCache(MAX_FRAME_CACHE_BYTES, getsizeof=len))
-    """Encoded watch events, so that each is encoded once for all watchers."""
+    """The watch events that differ from the stored JSON, so that each is encoded once for all watchers."""
     executor: SerialExecutor = field(default_factory=lambda: SerialExecutor(MAX_TRUSTED_INLINE_BYTES))
     slow_executor: SerialExecutor = field(default_factory=SerialExecutor)
     """Runs validation that can take seconds, so that it does not delay writes of other kinds."""

@@ -109,7 +109,9 @@ async def delete(api: ApiContext, target: RequestTarget, options: DeleteOptions,
             await api.store.remove(target.key, live)
             log_change("delete", target, user)
             return WriteResult(200, _build_success_status(target, live), None, warnings)
-        stored: Record = record if marked == live else await api.store.put(target.key, marked)
+        stored = record
+        if marked != live:
+            stored = await api.store.put(target.key, marked, target.resource.selectable_fields)
     log_change("delete", target, user)
     return WriteResult(200, marked, stored, warnings)
 

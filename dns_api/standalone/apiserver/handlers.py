@@ -201,8 +201,7 @@ class ResourceHandlers:
     async def _read_write_options(self, context: RequestContext) -> WriteOptions:
         """Parse the write options. The slow duplicate-key check runs only if the client sets fieldValidation."""
         request, content = context.request, context.request.body
-        options = parse_write_options(request.query, request.user_agent, _OPTION_KINDS[request.method])
-        options = replace(options, body_bytes=len(content))
+        options = parse_write_options(request.query, request.user_agent, _OPTION_KINDS[request.method], len(content))
         validation_requested = (
             "fieldValidation" in request.query and options.field_validation is not FieldValidation.IGNORE
         )

@@ -39,12 +39,11 @@ def normalize_object(
         target.resource, obj["metadata"], live["metadata"] if live is not None else {}
     )
     schema = api.registry.schema(target.resource)
-    if not target.resource.custom:
+    if target.resource.custom:
+        unknown += schema.normalize(obj, live)
+    else:
         unknown += schema.prune(obj, live)
         _decode_builtin(target, schema, obj, live)
-    elif not schema.is_normalized(obj, live):
-        unknown += schema.prune(obj, live)
-        schema.default(obj, live)
     warnings = [f'duplicate field "{path}"' for path in options.duplicate_fields]
     warnings += [f'unknown field "{path}"' for path in unknown]
     if warnings and options.field_validation is FieldValidation.STRICT:

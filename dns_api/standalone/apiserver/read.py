@@ -172,8 +172,9 @@ def _list_current(
         return [record] if record is not None and record.key[2:] > after else []
     if terms := get_indexed_terms(resource, options.field_selector):
         fewest = min(map(_get_index(api, resource).find, terms), key=len)
-        keys = [key for key in fewest if namespace in ("", key.namespace) and key[2:] > after]
-        return list(filter(None, map(api.store.get, sorted(keys, key=lambda key: key[2:]))))
+        last = Key(*resource.storage_key, *after)
+        keys = sorted(key for key in fewest if key > last and namespace in ("", key.namespace))
+        return list(filter(None, map(api.store.get, keys)))
     return api.store.records(*resource.storage_key, namespace, after)
 
 

@@ -144,7 +144,7 @@ class ListOptions:
     """Selects the objects within the user's scope. None selects all."""
 
 
-def parse_write_options(query: Query, user_agent: str, kind: str) -> WriteOptions:
+def parse_write_options(query: Query, user_agent: str, kind: str, body_bytes: int = 0) -> WriteOptions:
     """Parse write options. `kind` is CreateOptions, UpdateOptions or PatchOptions. Raises ApiError 422."""
     manager = query.get("fieldManager", "")
     validation = query.get("fieldValidation", "")
@@ -159,6 +159,7 @@ def parse_write_options(query: Query, user_agent: str, kind: str) -> WriteOption
         dry_run="dryRun" in query,
         force=parse_bool(query, "force"),
         field_validation=FieldValidation(validation or FieldValidation.WARN),
+        body_bytes=body_bytes,
     )
 
 
@@ -208,6 +209,8 @@ def _validate_dry_run(directives: Sequence[str]) -> list[FieldError]:
 def _validate_manager(manager: str) -> list[FieldError]:
     if len(manager.encode()) > MAX_MANAGER_BYTES:
         return [too_long("fieldManager", MAX_MANAGER_BYTES)]
+    if manager.isprintable():
+        return []
     return [
         invalid("fieldManager", manager, f"invalid character U+{ord(character):04X} (at position {position})")
         for position, character in enumerate(manager)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any
 
 import orjson
 
@@ -13,9 +12,8 @@ from dns_api.standalone.apiserver.conversion import decode_record
 from dns_api.standalone.resource import Resource
 from dns_api.standalone.schema.go_format import quote
 from dns_api.standalone.status import bad_request
-from dns_api.standalone.store.record import Record
+from dns_api.standalone.store.record import Record, SelectableFields, read_selectable
 from lib.kube.client import MAX_SEARCH_TEXTS
-from lib.kube.objects import field_text
 from lib.kube.selector import (
     Operator,
     Requirement,
@@ -116,20 +114,26 @@ def get_indexed_terms(resource: Resource, field_selector: str) -> list[str]:
 
 
 def index_terms(resource: Resource, record: Record) -> list[str]:
-    obj = decode_record(resource, record)
-    return [f"{path}={field_text(obj, path)}" for path in resource.selectable_fields]
+    return [f"{path}={value}" for path, value in zip(*_read_fields(resource, record), strict=True)]
+
+
+def _read_fields(resource: Resource, record: Record) -> SelectableFields:
+    known = record.selectable
+    if known and (known.paths, record.api_version) == (resource.selectable_fields, resource.api_version):
+        return known
+    return read_selectable(decode_record(resource, record), resource.selectable_fields)
 
 
 def _matches_fields(selector: Selector, resource: Resource, record: Record) -> bool:
-    obj: dict[str, Any] | None = None
+    fields: SelectableFields | None = None
     for requirement in selector:
         if requirement.key == "metadata.name":
-            value: str | None = record.key.name
+            value = record.key.name
         elif requirement.key == "metadata.namespace":
             value = record.key.namespace
         else:
-            obj = decode_record(resource, record) if obj is None else obj
-            value = field_text(obj, requirement.key)
+            fields = fields or _read_fields(resource, record)
+            value = fields.values[fields.paths.index(requirement.key)]
         if not requirement.matches(value):
             return False
     return True

@@ -89,6 +89,9 @@ class Watch:
         if event_type is None:
             return b""
         resource = self.target.resource
+        is_as_stored = (record.version, record.api_version) == (event.version, resource.api_version)
+        if is_as_stored and not self.response_format.table:  # Nothing needs to be encoded, so a cache saves nothing.
+            return _encode_frame(event_type, record.body)
         cache_key = (event.version, event_type, resource.api_version, self.response_format)
         frame = self.api.frames.get(cache_key)
         if frame is None:

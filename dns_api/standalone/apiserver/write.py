@@ -59,7 +59,7 @@ async def create_object(
                 return WriteResult(201, obj, None, tuple(warnings))
             api.check_namespace(target)  # The namespace may have started terminating during admission.
             api.check_crd(target)
-            record = await api.store.put(target.key, obj)
+            record = await api.store.put(target.key, obj, target.resource.selectable_fields)
     log_change("create", target, user)
     return WriteResult(201, obj, record, tuple(warnings))
 
@@ -197,7 +197,7 @@ async def store_or_delete(api: ApiContext, target: RequestTarget, obj: JsonObjec
     """Store the object, or delete it if it is terminating and has no finalizers. The caller must lock its key."""
     if "deletionTimestamp" in obj["metadata"] and not has_finalizers(target, obj):
         return await api.store.remove(target.key, obj)
-    return await api.store.put(target.key, obj)
+    return await api.store.put(target.key, obj, target.resource.selectable_fields)
 
 
 def isolate_status(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> JsonObject:

@@ -6,6 +6,8 @@ import copy
 from collections.abc import Sequence
 from typing import Any, Final
 
+import orjson
+
 from dns_api.standalone.schema.node import ABSENT, SchemaNode
 
 TYPE_AND_OBJECT_META: Final = frozenset({"apiVersion", "kind", "metadata"})
@@ -114,11 +116,20 @@ def apply_defaults(node: SchemaNode, value: Any, old: Any = ABSENT) -> None:
         _default_items(node, value, old if isinstance(old, list) else [])
 
 
-def _default_members(node: SchemaNode, value: dict[str, Any], old: dict[str, Any]) -> None:
+def set_defaults(node: SchemaNode, value: dict[str, Any]) -> None:
+    """Set the defaults of a map's own members, but not those within them."""
     for name in node.defaulted:
         child = node.properties[name]
         if _needs_default(child, value.get(name, ABSENT)):
-            value[name] = copy.deepcopy(child.default)
+            value[name] = _copy(child.default)
+
+
+def _copy(default: Any) -> Any:
+    return default if type(default) in _SCALARS else orjson.loads(orjson.dumps(default))  # Faster than `deepcopy`.
+
+
+def _default_members(node: SchemaNode, value: dict[str, Any], old: dict[str, Any]) -> None:
+    set_defaults(node, value)
     for name, member in list(value.items()):
         child_node = node.properties.get(name, node.additional)
         if child_node is None:
@@ -139,6 +150,6 @@ def _default_items(node: SchemaNode, value: list[Any], old: list[Any]) -> None:
         return
     for index, item in enumerate(value):
         if item is None and not node.items.nullable and node.items.default is not ABSENT:
-            value[index] = copy.deepcopy(node.items.default)
+            value[index] = _copy(node.items.default)
         else:
             apply_defaults(node.items, item, old[index] if index < len(old) else ABSENT)

@@ -25,6 +25,7 @@ from dns_api.standalone.schema.normalize import (
     has_unknown_fields,
     is_normalized,
     prune_object,
+    set_defaults,
 )
 from dns_api.standalone.schema.object_validation import check_uniqueness, check_value, validate_value
 from dns_api.standalone.schema.rules import RuleNode, compile_rules
@@ -173,12 +174,20 @@ class StructuralSchema:
         """Whether `validate` may block on the CEL subprocess."""
         return self.rules is not None and self.rules.is_expensive
 
-    def is_normalized(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> bool:
-        """Return True only if `prune` and `default` would change nothing. This is several times faster than they are."""
+    def normalize(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[str]:
+        """Prune and default an object in place, and return the paths of its unknown fields.
+
+        Most objects need neither, apart from a default status. One quick pass shows that.
+        """
+        set_defaults(self.root, obj)
         members = {name: value for name, value in obj.items() if name in self.root.properties}
         has_unknown = not TYPE_AND_OBJECT_META.issuperset(obj.keys() - members.keys())
         members.pop("metadata", None)  # Its schema has no fields, and pruning leaves it alone.
-        return not has_unknown and is_normalized(self.root, members, old)
+        if not has_unknown and is_normalized(self.root, members, old):
+            return []
+        unknown = self.prune(obj, old)
+        self.default(obj, old)
+        return unknown
 
     def default(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> None:
         """Set defaults and drop disallowed nulls in place, skipping subtrees that are unchanged from `old`."""

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from lib.kube.objects import parse_finalizers, share_text
+from lib.kube.objects import field_text, parse_finalizers, share_text
 
 _NO_LABELS: Mapping[str, str] = {}
 
@@ -31,6 +31,13 @@ class EventType(StrEnum):
     DELETED = "DELETED"
 
 
+class SelectableFields(NamedTuple):
+    """The values of the fields that a field selector can name."""
+
+    paths: tuple[str, ...]
+    values: tuple[str, ...]
+
+
 @dataclass(frozen=True, slots=True)
 class Record:
     """An object's JSON at one resource version, with frequently used metadata extracted."""
@@ -44,6 +51,8 @@ class Record:
     owner_uids: tuple[str, ...]
     finalizers: tuple[str, ...]
     terminating: bool
+    selectable: SelectableFields | None = None
+    """Set by a write through the API, so that field selectors need not decode the object."""
 
     def object(self) -> dict[str, Any]:
         """Decode a new copy of the object, which the caller may modify."""
@@ -68,7 +77,9 @@ class Event:
         return len(self.record.body)
 
 
-def build_record(key: Key, version: int, obj: Mapping[str, Any], body: bytes) -> Record:
+def build_record(
+    key: Key, version: int, obj: Mapping[str, Any], body: bytes, selectable: SelectableFields | None = None
+) -> Record:
     """Build a Record from an object and its encoded JSON."""
     metadata: Mapping[str, Any] = obj.get("metadata") or {}
     owners = metadata.get("ownerReferences") or ()
@@ -82,14 +93,19 @@ def build_record(key: Key, version: int, obj: Mapping[str, Any], body: bytes) ->
         owner_uids=tuple(owner["uid"] for owner in owners),
         finalizers=parse_finalizers(metadata),
         terminating="deletionTimestamp" in metadata,
+        selectable=selectable,
     )
 
 
-def encode_at(key: Key, version: int, obj: dict[str, Any]) -> Record:
+def encode_at(key: Key, version: int, obj: dict[str, Any], selectable: SelectableFields | None = None) -> Record:
     """Set `metadata.resourceVersion` on `obj` and encode it as a Record."""
     obj["metadata"]["resourceVersion"] = str(version)
     body = bytes(memoryview(orjson.dumps(obj)))  # Copy to release orjson's over-allocated buffer.
-    return build_record(key, version, obj, body)
+    return build_record(key, version, obj, body, selectable)
+
+
+def read_selectable(obj: Mapping[str, Any], paths: tuple[str, ...]) -> SelectableFields:
+    return SelectableFields(paths, tuple([field_text(obj, path) for path in paths]))
 
 
 def decode(key: Key, version: int, body: bytes) -> Record:

@@ -22,7 +22,7 @@ from dns_api.standalone.store.database import Committer, Database, StoredState
 from dns_api.standalone.store.errors import CommitError, ObjectTooLargeError
 from dns_api.standalone.store.field_index import FieldIndex
 from dns_api.standalone.store.history import DEFAULT_LIMITS, EventHistory, StoreLimits, Subscription
-from dns_api.standalone.store.record import Event, EventType, Key, Record, encode_at
+from dns_api.standalone.store.record import Event, EventType, Key, Record, encode_at, read_selectable
 
 
 @dataclass(slots=True)
@@ -210,13 +210,16 @@ class Store:
         async with self._locks.setdefault(key, asyncio.Lock()):
             yield self.get(key)
 
-    async def put(self, key: Key, obj: dict[str, Any]) -> Record:
+    async def put(self, key: Key, obj: dict[str, Any], selectable_paths: tuple[str, ...] = ()) -> Record:
         """Create or replace an object and wait for the commit. The caller must lock `key`.
 
         Sets `metadata.resourceVersion` on `obj`. Raises ObjectTooLargeError or CommitError.
         """
         previous = self.get(key)
-        record = encode_at(key, self._next_version, obj)
+        selectable = read_selectable(obj, selectable_paths) if selectable_paths else None
+        if previous is not None and previous.selectable == selectable:
+            selectable = previous.selectable  # The versions in the history share it.
+        record = encode_at(key, self._next_version, obj, selectable)
         if len(record.body) > self._limits.object_bytes:
             raise ObjectTooLargeError(len(record.body), self._limits.object_bytes)
         event_type = EventType.ADDED if previous is None else EventType.MODIFIED
