@@ -8,7 +8,7 @@ from enum import Enum, auto
 from functools import partial
 from typing import Any, Final
 
-from controllers.api.condition import ConditionType, find_condition
+from controllers.api.condition import ConditionStatus, ConditionType, find_condition
 from controllers.api.derived import AUTOMATIC_ANNOTATION, INCLUDED, WILDCARD, derivation_of, is_for_source, tenant_of
 from controllers.api.group import ZONES
 from controllers.api.include import FOLLOWS_ANNOTATION, INCLUDE_MANAGER
@@ -198,10 +198,31 @@ class IncludeReconciler:
 
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         key = old_and_new(change)[-1].spec.zone.ref.key
-        if is_spec_change(change):
-            yield from self._zones_affected_by(key)
+        if is_spec_change(change) and (affected := self._zones_affected_by(key)):
+            yield from () if self._changes_only_copies(change) else affected
         if key in self._waiting or (is_spec_change(change) and self._may_need_stand_ins(key)):
             yield key
+
+    def _changes_only_copies(self, change: Change[ZoneUnit]) -> bool:
+        """Return whether a write of a ZoneUnit only adds or edits the items of copies, which no plan reads.
+
+        A new view gets hundreds of parts one after another, and a plan for each would read both zones again.
+        """
+        old, new = change.old, change.new
+        if new is None or new.deleting or new.spec.part == 0:
+            return False
+        if old is None:
+            main = self._context.zone_units.get(new.spec.zone.place_key)
+            if main is None or new.spec.part in main.spec.parts:
+                return False  # The part was missing, so the zone's content has been unknown.
+        elif (old.meta.uid, old.spec.provider) != (new.meta.uid, new.spec.provider):
+            return False
+        before = {item.key: item for item in old.spec.record_sets} if old is not None else {}
+        changed = [item for item in new.spec.record_sets if before.pop(item.key, None) != item]
+        if before or any(item.deletion_requested for item in changed):
+            return False
+        claims = (self._context.record_sets.get(item.key) for item in changed)
+        return all(claim is not None and _is_plain_copy(claim) for claim in claims)
 
     def _zones_affected_by(self, key: ObjectKey) -> list[ObjectKey]:
         """Return the Zones whose copies depend on the records of a Zone."""
@@ -265,7 +286,14 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     )
 
 
+def _is_plain_copy(record_set: RecordSet) -> bool:
+    """Return whether a RecordSet is a copy, and not of a wildcard, whose item and status decide about stand-ins."""
+    return derivation_of(record_set) is INCLUDED and not is_wildcard(record_set.spec.name)
+
+
 def _fingerprint(record_set: RecordSet) -> tuple[object, ...]:
     meta, accepted = record_set.meta, find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
+    if _is_plain_copy(record_set) and accepted is not None and accepted.status is not ConditionStatus.FALSE:
+        accepted = None  # A plan reads only why such a copy was rejected.
     choice, is_refused = meta.annotations.get(PTR_ANNOTATION), is_rejected(record_set.status.conditions)
     return meta.uid, meta.generation, meta.deleting, dict(meta.labels), choice, accepted, is_refused
