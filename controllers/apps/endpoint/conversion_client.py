@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import structlog
 from cachetools import TTLCache
-from pydantic import ValidationError
+from pydantic import TypeAdapter, ValidationError
 
 from controllers.api.endpoint import (
     CONVERSION_KIND,
@@ -133,10 +133,12 @@ _log = structlog.get_logger(__name__)
 CONVERSION_TIMEOUT_S: Final = 5.0
 MAX_CONCURRENT_REQUESTS: Final = 16
 MAX_CACHE_KIB: Final = 20_000
-"""The size limit of the conversion cache, measured as the JSON of the inputs and results, in KiB.
+"""The size limit of the conversion cache, in KiB. An ordinary conversion counts as 1 KiB.
 
-Each entry is rounded up, so an ordinary conversion counts as 1 KiB.
+The cache has the JSON of the inputs and results. As models, they would take several times the memory.
 """
+_ENTRY_BYTES: Final = 500
+_FRAGMENTS: Final = TypeAdapter(tuple[Fragment, ...])
 CACHE_TTL_S: Final = 600.0
 BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=30.0)
 
@@ -151,7 +153,7 @@ class _Outage:
 
 @dataclass(frozen=True, slots=True)
 class _CachedConversion:
-    fragments: tuple[Fragment, ...]
+    fragments: bytes
     size_kib: int
 
 
@@ -173,7 +175,7 @@ class EndpointConversionClient:
         self._client = client
         self._clock = clock
         self._timeout_s = timeout_s
-        self._cache = TTLCache[tuple[ResourceRef, ConversionInput], _CachedConversion](
+        self._cache = TTLCache[tuple[ResourceRef, bytes], _CachedConversion](
             MAX_CACHE_KIB, CACHE_TTL_S, clock, getsizeof=lambda cached: cached.size_kib
         )
         self._outages: dict[ResourceRef, _Outage] = {}
@@ -181,16 +183,17 @@ class EndpointConversionClient:
 
     async def convert(self, api: ResourceRef, conversion_input: ConversionInput) -> EndpointConversionResult:
         """Convert a hostname's targets into the content of RecordSets. An API error becomes an EndpointFailure."""
-        cached = self._cache.get((api, conversion_input))
+        encoded_input = conversion_input.dump_json()
+        cached = self._cache.get((api, encoded_input))
         if cached is not None:
-            return cached.fragments
+            return _FRAGMENTS.validate_json(cached.fragments)
         async with self._semaphore:
             outage = self._outages.get(api)
             if outage is not None and outage.until > self._clock():
                 return outage.result
             started = self._clock()
             result = await self._post(api, conversion_input)
-        self._record_result(api, conversion_input, result, started)
+        self._record_result(api, encoded_input, result, started)
         return result
 
     def retry_after_s(self, api: ResourceRef) -> float:
@@ -216,7 +219,7 @@ class EndpointConversionClient:
             return _classify_error(api, error)
 
     def _record_result(
-        self, api: ResourceRef, conversion_input: ConversionInput, result: EndpointConversionResult, started: float
+        self, api: ResourceRef, encoded_input: bytes, result: EndpointConversionResult, started: float
     ) -> None:
         if isinstance(result, EndpointFailure) and result.reason is EndpointReason.CONVERSION_UNAVAILABLE:
             self._record_outage(api, result, started)
@@ -226,9 +229,10 @@ class EndpointConversionClient:
             return
         # Limit the cache by size, and not by the number of entries. One input can have a hundred routing sets with a
         # hundred targets each.
-        size_kib = math.ceil(sum(len(each.model_dump_json()) for each in (conversion_input, *result)) / 1024)
+        fragments = _FRAGMENTS.dump_json(result, by_alias=True, exclude_none=True)
+        size_kib = math.ceil((len(encoded_input) + len(fragments) + _ENTRY_BYTES) / 1024)
         if size_kib <= self._cache.maxsize:
-            self._cache[api, conversion_input] = _CachedConversion(result, size_kib)
+            self._cache[api, encoded_input] = _CachedConversion(fragments, size_kib)
 
     def _record_outage(self, api: ResourceRef, result: EndpointFailure, started: float) -> None:
         """Start or extend the backoff of an unavailable API.

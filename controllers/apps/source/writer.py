@@ -164,6 +164,18 @@ class EndpointWriter:
 
         `_read_published` uses this to tell an object that was replaced from an object that was restored from a backup.
         """
+        self._created: dict[ObjectKey, tuple[ObjectMeta, EndpointRecordSetSpec]] = {}
+        """The source object and spec of each EndpointRecordSet that is being created, until its watch event arrives."""
+
+    def take_echo(self, added: EndpointRecordSet) -> bool:
+        """Return whether a new EndpointRecordSet is just what `sync` has created, so that its source needs no reconcile."""
+        owner, spec = self._created.pop(added.key, (None, None))
+        if owner is None or added.spec != spec or added.status.observed_generation:
+            return False
+        if added.meta.annotations.get(SOURCE_UID_ANNOTATION) != owner.uid:
+            return False
+        self._seen_uids[owner.key] = owner.uid
+        return True
 
     def key_of(self, owner: ObjectKey) -> ObjectKey:
         """Return the key of a source object's EndpointRecordSet."""
@@ -301,6 +313,7 @@ class EndpointWriter:
 
     async def _delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
         self._events.forget(owner)
+        self._created.pop(self.key_of(owner), None)
         if existing is None or existing.deleting or not _is_owned(self._ref, owner, existing.meta):
             return
         if await delete_unchanged(self._context.client, ENDPOINT_RECORD_SETS, existing.meta):
@@ -320,6 +333,8 @@ class EndpointWriter:
         manifest = _build_manifest(self._ref, owner.key, key, spec, annotations)
         if existing is not None:
             manifest["metadata"]["uid"] = existing.meta.uid
+        else:
+            self._created[key] = owner, spec
         try:
             await self._context.admit(ENDPOINT_RECORD_SETS, manifest)
             await write_generated(self._context.client, ENDPOINT_RECORD_SETS, manifest, existing, annotations)

@@ -75,6 +75,8 @@ class StatusController:
         The reports of an EndpointRecordSet are dropped when its spec, labels or annotations change.
         """
         self._postponed: set[ObjectKey] = set()
+        self._sent: dict[ObjectKey, EndpointRecordSetStatus] = {}
+        """The statuses that were written, until the next watch event of their object."""
         self._unreported = UnreportedChanges(context.wall_clock)
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
         self._counted: dict[ObjectKey, list[tuple[str, str]]] = {}
@@ -103,6 +105,7 @@ class StatusController:
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Write the status of an EndpointRecordSet, once there is a report for every hostname in its spec."""
         context = self._context
+        self._sent.pop(key, None)  # If that write is not cached yet, its event must cause another reconcile.
         await self._remove_go_finalizer(key)
         async with context.scheduler.turn(group=key.namespace, member=key.name):
             endpoint, reports = self._endpoints.get(key), self._reports.get(key, {})
@@ -127,6 +130,7 @@ class StatusController:
             # the status how long a hostname has been waiting.
             status = build_status(endpoint, reports, context, format_time(self._unreported.began(key)))
         patch = {"metadata": {"uid": endpoint.meta.uid}, "status": status.dump()}
+        self._sent[key] = status
         with suppress(NotFound):
             await context.client.patch_merge(ENDPOINT_RECORD_SETS, patch, **key._asdict(), subresource="status")
             self._emit_events(endpoint, status)
@@ -185,13 +189,19 @@ class StatusController:
             self._gauges.series(HOSTNAME_KIND, reason)[key, hostname] = since
             self._counted.setdefault(key, []).append((hostname, reason))
 
-    def _map_endpoint(self, change: Change[EndpointRecordSet]) -> tuple[ObjectKey]:
+    def _map_endpoint(self, change: Change[EndpointRecordSet]) -> tuple[ObjectKey, ...]:
+        new, sent = change.new, self._sent.pop(change.key, None)
         self._unreported.observe(change)
-        self._count_hostnames(change.key, change.new.status if change.new is not None else None)
-        if not is_same_request(change.old, change.new):
+        self._count_hostnames(change.key, new.status if new is not None else None)
+        is_same = is_same_request(change.old, new)
+        if not is_same:
             self._reports.pop(change.key, None)
             self._postponed.discard(change.key)
-        return (change.key,)
+        if new is None or new.deleting:
+            return (change.key,)
+        awaits_reports = not is_same and bool(new.spec.hostnames)  # `store` enqueues the object for each report.
+        is_own_write = is_same and new.status == sent
+        return () if awaits_reports or is_own_write else (change.key,)
 
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
         """Yield the EndpointRecordSets that have a hostname in the domain of a changed Zone.
