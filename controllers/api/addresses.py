@@ -23,11 +23,12 @@ _HOST_POSITIONS: Final = {"CNAME": 0, "DNAME": 0, "NS": 0, "MX": 1, "HTTPS": 1, 
 
 def list_targets(spec: RecordSetSpec | UnitRecordSet) -> list[str]:
     """Return the addresses and host names that a RecordSet sends clients to, including its alias and its routing."""
-    options, hosts = spec.options or {}, list[str]()
-    if alias := Field("", options).at("alias.dnsName").text:
-        hosts.append(alias)
-    # The members of a routing policy can have CNAME targets or aliases.
-    hosts += (each for each in _walk_strings(options.get(ROUTING)) if "." in each and not is_address(each))
+    hosts: list[str] = []
+    if spec.options:
+        if alias := Field("", spec.options).at("alias.dnsName").text:
+            hosts.append(alias)
+        # The members of a routing policy can have CNAME targets or aliases.
+        hosts += (each for each in _walk_strings(spec.options.get(ROUTING)) if "." in each and not is_address(each))
     if spec.type in _HOST_POSITIONS:
         with suppress(ValueError):  # The core controller rejects a malformed RecordSet, so it discloses nothing.
             hosts += list_hosts(spec.type, map(spec.type.model.to_text, record_values(spec.type, spec)))
@@ -47,8 +48,8 @@ def list_addresses(spec: RecordSetSpec | UnitRecordSet) -> list[str]:
     texts: list[str] = []
     if body := spec.a or spec.aaaa:
         texts += body.addresses
-    if spec.type in ("A", "AAAA"):
-        texts += _walk_strings((spec.options or {}).get(ROUTING))
+    if spec.options and spec.type in ("A", "AAAA"):
+        texts += _walk_strings(spec.options.get(ROUTING))
     if bindings := spec.https or spec.svcb:
         texts += list_hints(" ".join(each.params or "" for each in bindings.records))
     # A routing policy also has other text, such as regions and roles.

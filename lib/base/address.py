@@ -19,6 +19,8 @@ _PORT: Final = ":0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}
 IP_PORT_PATTERN: Final = rf"({_IP}|([0-9]{{1,3}}([.][0-9]{{1,3}}){{3}}|\[{_IP}\])({_PORT})?)"
 """For JSON schemas, without anchors. It matches all that `parse_ip_port` accepts, and checks only the shape of the IP."""
 
+_OCTET: Final = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
+_IPV4: Final = re.compile(rf"(?:{_OCTET}\.){{3}}{_OCTET}")
 _HOST_PORT: Final = re.compile(r"(?:\[(?P<ip>[^\[\]\s]+)\]|(?P<host>[^\[\]:\s]*))(?::(?P<port>[0-9]{1,5}))?")
 
 
@@ -64,6 +66,8 @@ def join_host_port(host: str, port: int | str | None) -> str:
 
 def is_address(text: str) -> bool:
     """Return whether `text` is an IPv4 or IPv6 address."""
+    if ":" not in text:
+        return is_ipv4(text)
     try:
         ip_address(text)
     except ValueError:
@@ -72,7 +76,8 @@ def is_address(text: str) -> bool:
 
 
 def is_ipv4(text: str) -> bool:
-    return ":" not in text and is_address(text)
+    """Return whether `ipaddress` would read `text` as an IPv4 address. That module takes ten times as long."""
+    return _IPV4.fullmatch(text) is not None
 
 
 def is_ipv6(text: str) -> bool:
@@ -82,7 +87,9 @@ def is_ipv6(text: str) -> bool:
 
 def is_loopback(host: str) -> bool:
     """Return whether `host` is localhost or a loopback address."""
+    if ":" not in host:
+        return host == "localhost" or (host.startswith("127.") and is_ipv4(host))
     try:
         return ip_address(host.removeprefix("::ffff:")).is_loopback
     except ValueError:
-        return host == "localhost"
+        return False

@@ -10,9 +10,10 @@ import re
 from collections.abc import Iterable
 from functools import lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from socket import inet_aton
 from typing import Final
 
-from lib.base.address import is_address
+from lib.base.address import is_address, is_ipv4
 
 Network = IPv4Network | IPv6Network
 
@@ -26,6 +27,9 @@ SITE_NETWORKS: Final = _parse("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "
 LINK_LOCAL_NETWORKS: Final = _parse("169.254.0.0/16", "fe80::/10")
 PRIVATE_NETWORKS: Final = (*SITE_NETWORKS, *LINK_LOCAL_NETWORKS, *_parse("0.0.0.0/8", "127.0.0.0/8", "::/127"))
 """The networks of private addresses. The last three have the unspecified and loopback addresses."""
+_PRIVATE_IPV4: Final = [
+    (int(each.network_address), int(each.netmask)) for each in PRIVATE_NETWORKS if each.version == 4
+]
 INTERNAL_NETWORKS: Final = (*PRIVATE_NETWORKS, *_parse("198.18.0.0/15", "240.0.0.0/4", "fec0::/10", "::ffff:0:0/96"))
 """The networks that a tenant must not learn addresses of. Clusters often take those of pods from the reserved ones."""
 
@@ -63,6 +67,9 @@ def _with_leading_dot(name: str) -> str:
 @lru_cache(maxsize=1024)
 def is_private_address(address: str) -> bool:
     """Return whether the Internet cannot reach an address. Cached, because parsing is slow and names share addresses."""
+    if is_ipv4(address):
+        number = int.from_bytes(inet_aton(address))
+        return any(number & mask == network for network, mask in _PRIVATE_IPV4)
     return is_in_networks(address, PRIVATE_NETWORKS)
 
 

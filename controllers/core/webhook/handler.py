@@ -203,6 +203,7 @@ class NullReader:
 _log = structlog.get_logger(__name__)
 
 Handler = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
+_Responder = Callable[[AdmissionRequest], Awaitable[dict[str, Any]]]
 Validator = Callable[[AdmissionRequest], Awaitable[list[FieldError]]]
 Warner = Callable[[str, ReadOnlyManifest, ReadOnlyManifest | None], Sequence[str]]
 
@@ -344,14 +345,13 @@ class AdmissionHandlers:
         return validate_withdrawal(request.object, request.old, resolution)
 
     def _unit_handler(self) -> Handler:
-        validate = _make_handler("spec", _with_contract(validate_zone_unit, self._resolve_storage))
+        validate = _make_responder("spec", _with_contract(validate_zone_unit, self._resolve_storage))
 
-        async def handle(review: Mapping[str, Any]) -> dict[str, Any]:
-            if parse_request(review).operation is not Operation.DELETE:
-                return await validate(review)
-            return await _handle_review(self._validate_unit_delete, review)
+        async def respond(request: AdmissionRequest) -> dict[str, Any]:
+            is_delete = request.operation is Operation.DELETE
+            return await (self._validate_unit_delete(request) if is_delete else validate(request))
 
-        return handle
+        return partial(_handle_review, respond)
 
     async def _validate_unit_delete(self, request: AdmissionRequest) -> dict[str, Any]:
         ref = Field("", request.old).at("spec.zone.ref")
@@ -407,8 +407,8 @@ def _poses_as_generated(request: AdmissionRequest) -> bool:
     return has_source_beside_it(request.namespace, after) and not has_source_beside_it(request.namespace, before)
 
 
-def _make_handler(section: str | None, validate: Validator, warn: Warner | None = None) -> Handler:
-    """Return a handler that runs `validate` when `section` changes, or on every write if `section` is None.
+def _make_responder(section: str | None, validate: Validator, warn: Warner | None = None) -> _Responder:
+    """Return a function that runs `validate` when `section` changes, or on every write if `section` is None.
 
     Skipping unchanged sections allows finalizers to be removed after the Provider has been deleted.
     """
@@ -420,12 +420,10 @@ def _make_handler(section: str | None, validate: Validator, warn: Warner | None 
             return deny(request, errors)
         return allow(request.uid, warn(request.kind, request.object, request.old) if warn is not None else ())
 
-    return partial(_handle_review, respond)
+    return respond
 
 
-async def _handle_review(
-    respond: Callable[[AdmissionRequest], Awaitable[dict[str, Any]]], review: Mapping[str, Any]
-) -> dict[str, Any]:
+async def _handle_review(respond: _Responder, review: Mapping[str, Any]) -> dict[str, Any]:
     """Call `respond` and turn a failed lookup into a retryable denial."""
     await next_stage()
     request = parse_request(review)
@@ -483,11 +481,11 @@ def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:
 def _spec_hook(
     ref: ResourceRef, validate: Validator, section: str | None = "spec", warn: Warner | None = None
 ) -> AdmissionHook:
-    return AdmissionHook(ref, None, WRITES, _make_handler(section, validate, warn))
+    return AdmissionHook(ref, None, WRITES, partial(_handle_review, _make_responder(section, validate, warn)))
 
 
 def _status_hook(ref: ResourceRef, validate: Validator) -> AdmissionHook:
-    return AdmissionHook(ref, "status", UPDATES, _make_handler("status", validate))
+    return AdmissionHook(ref, "status", UPDATES, partial(_handle_review, _make_responder("status", validate)))
 
 
 def _with_contract(

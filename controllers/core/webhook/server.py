@@ -269,7 +269,8 @@ class WebhookServer:
             return await self._validate(hook, body)
 
     async def _validate(self, hook: AdmissionHook, body: bytes) -> web.Response:
-        values = count_encoded_values(body)
+        # Each value takes at least a byte, so a review of ordinary size is below every limit without being counted.
+        values = count_encoded_values(body) if len(body) > _LARGE_JSON_VALUES else len(body)
         if values > _MAX_JSON_VALUES:
             return _text_response(413, f"The review has more than {_MAX_JSON_VALUES} JSON values. Split the object.")
         async with self._large_review if values > _LARGE_JSON_VALUES else nullcontext(), self._semaphore:

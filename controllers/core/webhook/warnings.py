@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import cache
 from itertools import islice
 from typing import Final
 
@@ -20,6 +21,7 @@ from controllers.api.exposed_records import (
 from controllers.api.exposed_zones import ServedZone, find_newly_exposed_zones
 from controllers.api.grant_access import list_named
 from controllers.api.group import ZONE_CLASSES
+from controllers.api.server_group import group_of_class
 from controllers.api.traits import traits_of
 from controllers.api.zone import AllowedRecordSets, ReachableFrom, Zone, parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -100,11 +102,9 @@ class SettingWarnings:
         return self._serve(zone).servers.is_certainly_public or is_moving_to_cloud(zone)
 
     def _of_private_data(self, zone: Zone) -> Iterator[str]:
-        record_sets = list(self._record_sets.by_index(ZONE_INDEX, zone.key))
-        records = sorted(
-            list_private_data(zone, (each for each in record_sets if each.meta.namespace == zone.meta.namespace))
-        )
-        if others := len(list_private_data(zone, record_sets)) - len(records):
+        record_sets, namespace = self._record_sets.by_index(ZONE_INDEX, zone.key), zone.meta.namespace
+        records = sorted(list_private_data(zone, (each for each in record_sets if each.meta.namespace == namespace)))
+        if others := len(list_private_data(zone, (each for each in record_sets if each.meta.namespace != namespace))):
             records.append(f"{others} of other namespaces")
         if records:
             yield describe_private_data(zone.key, records)
@@ -122,16 +122,25 @@ class SettingWarnings:
         """Yield the other Zones that decide whether a write exposes a private Zone. That is one in most cases."""
         keys = {each.key for each in written}
         decided = [each.servers for each in written if each.servers.is_public or each.servers.is_private]
+        with_public_zone = {each for each in decided if each.is_public}
         for servers in {each for each in decided if not each.is_at_cloud}:
             others = (each for each in self._list(ReachableFrom.INTERNET, servers) if each.key not in keys)
             if (public := next(others, None)) is not None:
                 yield public  # The private Zones on these servers are exposed already.
-            else:
+            elif servers in with_public_zone:
                 yield from (each for each in self._list(ReachableFrom.PRIVATE_NETWORK, servers) if each.key not in keys)
 
     def _list(self, reach: ReachableFrom, servers: Servers) -> Iterator[ServedZone]:
-        served = map(self._serve, self._zones.by_index(_REACH_INDEX, reach))
-        return (each for each in served if each.servers == servers)
+        """Yield the Zones on these servers that report `reach`. Each class is compared once, because most Zones share one."""
+
+        @cache
+        def has_servers(provider: str, class_key: ObjectKey) -> bool:
+            zone_class = self._classes.get(class_key)
+            group = group_of_class(zone_class) if zone_class is not None else None
+            return Servers.build(provider, group, class_key) == servers
+
+        zones = self._zones.by_index(_REACH_INDEX, reach)
+        return (self._serve(each) for each in zones if has_servers(each.spec.provider.name, class_key_of(each)))
 
     def _serve(self, zone: Zone) -> ServedZone:
         return ServedZone(zone.key, Servers.of_zone_in(zone, self._classes.get(class_key_of(zone))))

@@ -224,8 +224,13 @@ def validate_zone_unit_status(
         errors += validate_name_servers(zone.child("nameServers"))
         errors += _validate_provider_data(zone, before.child("zone"), storage, ClaimKind.ZONE)
     items, previous = status.child("recordSets"), _index_record_sets(before.child("recordSets"))
+    valid_conditions: object = None  # After a bulk change, all results of a part have the same conditions.
     for item in _changed_items(items, previous):
-        errors += validate_conditions(item.child("conditions"), ITEM_REASONS, on_item)
+        conditions = item.child("conditions")
+        if conditions.value != valid_conditions:
+            condition_errors = list(validate_conditions(conditions, ITEM_REASONS, on_item))
+            valid_conditions = None if condition_errors else conditions.value
+            errors += condition_errors
         errors += validate_cause(item)
         errors += _validate_provider_data(
             item, Field(item.path, previous.get(_record_set_key(item.value))), storage, ClaimKind.RECORD_SET

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from socket import inet_aton
-from typing import Annotated, Any, Final
+from typing import Annotated, Any
 
 import pydantic
 
+from lib.base.address import is_ipv4
 from lib.base.field import Field, FieldError, validate_unique
 from lib.base.model import CompactModel, Model
 from lib.zonemodel.records.model import (
@@ -20,9 +20,6 @@ from lib.zonemodel.records.model import (
     ToggleState,
     validate_list,
 )
-
-_OCTET: Final = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
-_DOTTED_DECIMAL: Final = re.compile(rf"(?:{_OCTET}\.){{3}}{_OCTET}")
 
 
 def format_address(value: str | bytes | IPv4Address | IPv6Address) -> str:
@@ -100,8 +97,8 @@ class AModel(_AddressModel[ABody]):
     address_type = IPv4Address
 
     def to_rdata(self, value: str) -> bytes:
-        # Each write encodes an address several times, and `ipaddress` takes ten times as long. It still reports errors.
-        return inet_aton(value) if _DOTTED_DECIMAL.fullmatch(value) else super().to_rdata(value)
+        # Each write encodes an address several times, so leave only the errors to the slow `ipaddress`.
+        return inet_aton(value) if is_ipv4(value) else super().to_rdata(value)
 
     def normalize_text(self, text: str) -> str:
         # A valid IPv4 address has only one spelling, and parsing it is slow.
