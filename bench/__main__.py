@@ -29,6 +29,7 @@ from bench import (
     everyday,
     features,
     fleet,
+    memory,
     ownership,
     parsers,
     preview,
@@ -65,6 +66,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "everyday": everyday,
     "features": features,
     "fleet": fleet,
+    "memory": memory,
     "ownership": ownership,
     "parsers": parsers,
     "preview": preview,
@@ -97,6 +99,7 @@ def main() -> int:
     parser.add_argument(
         "--records", type=int, help="Number of RecordSets, for a shorter run. In writes, it scales every row."
     )
+    parser.add_argument("--edits", type=int, help="For memory: the number of edits. Default: 20000.")
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
     parser.add_argument("--seed", type=int, help="For features: the seed of the inputs. Default: a new one.")
     parser.add_argument("--features", dest="titles", nargs="+", help="For features: globs for the titles to run.")
