@@ -36,6 +36,10 @@ class Model(BaseModel):
         """Serialize to the API's JSON form, with camelCase keys and None values omitted."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
+    def dump_json(self) -> bytes:
+        """Encode what `dump` returns, without building it first."""
+        return self.__pydantic_serializer__.to_json(self, by_alias=True, exclude_none=True)
+
 
 _MAX_INTERNED: Final = 1024
 _interned: defaultdict[type[Model], dict[object, Model]] = defaultdict(dict)

@@ -14,6 +14,7 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, SERVICES, ZONES
 from dns_api.standalone.apiserver.server import ApiServer
 from dns_api.standalone.store.history import StoreLimits
+from lib.base.memo import Memo
 from lib.kube.client import Client
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
@@ -79,6 +80,8 @@ def count_retained() -> Counter[str]:
     for each in gc.get_objects():
         if type(each) is functools._lru_cache_wrapper and each.cache_parameters()["maxsize"] is not None:
             each.cache_clear()
+        elif type(each) is Memo:
+            each._results.clear()
     gc.collect()
     cursor_references = set(find_cursor_references())
     counts: Counter[str] = Counter()

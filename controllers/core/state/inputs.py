@@ -536,8 +536,8 @@ class PlaceReader:
 
         `all_units` are the Zone's ZoneUnits at all places.
         """
-        unused = max(map(place_of, all_units), default=-1) + 1
-        active = place_of(inputs.units[0]) if inputs.units else unused
+        # A zone without active ZoneUnits gets the first number that is unused.
+        active = place_of(inputs.units[0]) if inputs.units else max(map(place_of, all_units), default=-1) + 1
         if active:
             inputs = replace(inputs, move=MoveInputs(active))
         if inputs.zone is None or len(all_units) == len(inputs.units):

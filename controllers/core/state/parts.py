@@ -32,7 +32,7 @@ from controllers.api.zone_unit import (
     results_of,
     with_declared,
 )
-from lib.base.model import encode_canonical
+from lib.base.model import Model
 from lib.base.overlay import OverlayDict
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordBodies, RecordType
@@ -307,20 +307,23 @@ _ESCAPED_BY_GO: Final = tuple(character.encode() for character in "<>&\u2028\u20
 
 def estimate_size_bytes(item: UnitRecordSet, result: UnitRecordSetStatus | None = None) -> int:
     """Return the bytes that an item and its result occupy in etcd."""
-    result_bytes = _stored_bytes(result.dump()) if result is not None else 0
-    return _stored_bytes(item.dump()) + max(result_bytes, OVERHEAD_BYTES)
+    result_bytes = _stored_bytes(result) if result is not None else 0
+    return _stored_bytes(item) + max(result_bytes, OVERHEAD_BYTES)
 
 
-def _stored_bytes(value: object) -> int:
+def _stored_bytes(value: Model) -> int:
     """Return the size of a value in the JSON encoding of kube-apiserver.
 
     Go's encoder writes `<`, `>`, `&`, U+2028 and U+2029 as six-byte escapes, so these characters count as six bytes.
     """
-    encoded = encode_canonical(value)
+    encoded = value.dump_json()
     # These characters are rare, and searching for one byte is much faster than counting. So count a character only if
     # its first byte occurs at all.
-    escaped = (character for character in _ESCAPED_BY_GO if character[0] in encoded)
-    return len(encoded) + sum(encoded.count(character) * (6 - len(character)) for character in escaped)
+    size_bytes = len(encoded)
+    for character in _ESCAPED_BY_GO:
+        if character[0] in encoded:
+            size_bytes += encoded.count(character) * (6 - len(character))
+    return size_bytes
 
 
 def assign_parts(

@@ -640,8 +640,12 @@ class CoreReconciler:
         is_dynamic = DYNAMIC_LABEL in claim.meta.labels
         for condition in _conditions_for_events(claim.status, status):
             message = summarize_condition(condition)
-            if ref is RECORD_SETS and is_blocked(condition):
-                self._recorder.routine_event(regarding, condition.reason, message, related, EventType.WARNING)
+            # A confirmation or an outage concerns the whole zone, which has its own Event. One Event for each RecordSet
+            # of a bulk change would cost as much as the change, and delay the Warnings about other objects.
+            is_outage = is_unattended and condition.reason == Reason.PROVIDER_UNAVAILABLE
+            if ref is RECORD_SETS and (is_blocked(condition) or is_outage):
+                severity = _event_type(condition) if is_outage else EventType.WARNING
+                self._recorder.routine_event(regarding, condition.reason, message, related, severity)
             elif ref is not RECORD_SETS or not _is_routine(condition, claim.status.conditions):
                 self._recorder.event(regarding, _event_type(condition), condition.reason, message, related)
             elif not is_unattended and not is_dynamic:

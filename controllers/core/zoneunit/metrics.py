@@ -21,6 +21,7 @@ from lib.kube.informer import Change, Informer
 
 NO_CONDITION_REASON: Final = "NotJudged"
 """The `reason` label of an object that has no conditions yet."""
+_COUNTED_CONDITIONS: Final = (*ConditionType, AdvisoryType.OWNERSHIP_TRACKED)
 
 
 class UnprogrammedMetrics:
@@ -63,7 +64,7 @@ def _pending_reason(claim: Zone | RecordSet | None, now: float) -> tuple[str, fl
         return None
     # Count a Zone with OwnershipTracked=False as not programmed too, because most tracking problems keep new records
     # from being published.
-    for kind in (*ConditionType, AdvisoryType.OWNERSHIP_TRACKED):
+    for kind in _COUNTED_CONDITIONS:
         condition = find_condition(claim.status.conditions, kind)
         if condition is None and isinstance(kind, ConditionType):
             return NO_CONDITION_REASON, datetime.fromisoformat(claim.meta.creation_timestamp).timestamp()

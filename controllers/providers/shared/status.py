@@ -14,7 +14,7 @@ import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -275,6 +275,7 @@ class _PartStatusBuilder:
         self._conditions = status.conditions
         self._state = status.provider
         self._withdrawals = status.withdrawals
+        self._latest_conditions: tuple[_ConditionInputs, tuple[Condition, ...]] | None = None
         self.delays: set[StatusDelay] = set()
 
     def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult], moves: _MovedEntries) -> None:
@@ -394,10 +395,32 @@ class _PartStatusBuilder:
         # reported together with the DNS answer that follows from it.
         existing = _with_health_data(entry.provider, None) if entry is not None else None
         if _merge_provider_data(existing, result.data, result.state) is not existing:
-            return _build_entry(item, result, entry, self._now)
+            return self._build_entry(item, result, entry)
         if self._select_delay(result.programmed, entry.conditions if entry is not None and current else ()) is None:
-            return _build_entry(item, result, entry, self._now)
+            return self._build_entry(item, result, entry)
         return entry
+
+    def _build_entry(
+        self, item: ZoneUnitItem, result: ItemResult, previous: UnitRecordSetStatus | None
+    ) -> UnitRecordSetStatus:
+        inputs = _ConditionInputs(
+            generation=item.source.observed_generation,
+            accepted=result.accepted,
+            programmed=result.programmed,
+            healthy=result.health.condition if result.health is not None else None,
+            before=previous.conditions if previous is not None else (),
+        )
+        # In a bulk change, all items of a part get the same conditions.
+        if self._latest_conditions is None or self._latest_conditions[0] != inputs:
+            self._latest_conditions = inputs, _build_conditions(inputs, self._now)
+        return UnitRecordSetStatus(
+            record_set_namespace=item.key.namespace,
+            record_set_name=item.key.name,
+            observed_generation=inputs.generation,
+            conditions=self._latest_conditions[1],
+            cause=result.programmed.cause,
+            provider=_item_provider_data(previous.provider if previous is not None else None, result),
+        )
 
     def _select_delay(self, result: ConditionResult, current: Iterable[Condition]) -> StatusDelay | None:
         if result.reason not in TRANSIENT_REASONS:
@@ -432,27 +455,25 @@ def completed_deletion(item: UnitRecordSet) -> UnitRecordSetStatus:
     )
 
 
-def _build_entry(
-    item: ZoneUnitItem, result: ItemResult, previous: UnitRecordSetStatus | None, now: str
-) -> UnitRecordSetStatus:
-    generation = item.source.observed_generation
+class _ConditionInputs(NamedTuple):
+    """All that the conditions of a status entry are built from. `before` has the stored conditions."""
+
+    generation: int
+    accepted: ConditionResult
+    programmed: ConditionResult
+    healthy: ConditionResult | None
+    before: tuple[Condition, ...]
+
+
+def _build_conditions(inputs: _ConditionInputs, now: str) -> tuple[Condition, ...]:
     desired = [
-        build_condition(ConditionType.ACCEPTED, result.accepted, generation),
-        build_condition(ConditionType.PROGRAMMED, result.programmed, generation),
+        build_condition(ConditionType.ACCEPTED, inputs.accepted, inputs.generation),
+        build_condition(ConditionType.PROGRAMMED, inputs.programmed, inputs.generation),
     ]
-    conditions = previous.conditions if previous is not None else ()
-    if result.health is None:
-        conditions = tuple(each for each in conditions if each.type != AdvisoryType.HEALTHY)
-    else:
-        desired.append(build_condition(AdvisoryType.HEALTHY, result.health.condition, generation))
-    return UnitRecordSetStatus(
-        record_set_namespace=item.key.namespace,
-        record_set_name=item.key.name,
-        observed_generation=generation,
-        conditions=merge_conditions(conditions, desired, now),
-        cause=result.programmed.cause,
-        provider=_item_provider_data(previous.provider if previous is not None else None, result),
-    )
+    if inputs.healthy is None:
+        return merge_conditions((each for each in inputs.before if each.type != AdvisoryType.HEALTHY), desired, now)
+    desired.append(build_condition(AdvisoryType.HEALTHY, inputs.healthy, inputs.generation))
+    return merge_conditions(inputs.before, desired, now)
 
 
 def _entry_matches(entry: UnitRecordSetStatus, item: ZoneUnitItem, result: ItemResult) -> bool:
