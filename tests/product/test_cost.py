@@ -12,8 +12,11 @@ from typing import Any
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, LEASES, RECORD_SETS
+from controllers.core.celruntime.expression import Expression
 from controllers.runtime.controller import BATCH_DELAY_S, Controller
 from controllers.runtime.recorder import EVENTS
+from dns_api.standalone.apiserver import admission
+from dns_api.standalone.apiserver.router import Router
 from lib.base import system
 from lib.kube.config import connect
 from tests.cost import CallCounter
@@ -102,6 +105,33 @@ def test_requests_per_imported_record_set(product: Up, work: Work, tmp_path: Pat
 
     small, large = count_requests(SMALL), count_requests(LARGE)
     assert (large - small) / (LARGE - SMALL) <= 2.4
+
+
+def test_checks_and_decodes_per_imported_record_set(product: Up, tmp_path: Path) -> None:
+    """The counts cover the command, the API server, the controllers and the name server."""
+    cli = Cli({"KUBECONFIG": str(product.kubeconfig), "HOME": str(tmp_path)})
+    counted = {
+        "reviews": admission._build_request.__code__,
+        "evaluations": Expression.evaluate.__code__,
+        "decodes": "<orjson.loads>",
+        "HTTP requests": Router._identify.__code__,
+    }
+
+    def count(size: int) -> Counter[str]:
+        system.run(asyncio.sleep(EVENT_REFILL_S))
+        with CallCounter() as counter:
+            cli.ok("zone", "import", write_zone_file(tmp_path, size), "--apply", "--with-zone-class")
+            system.run(asyncio.sleep(SETTLED_S))
+        calls = Counter({each.code: each.callcount for each in counter.getstats()})
+        return Counter({name: calls[code] for name, code in counted.items()})
+
+    count(1)  # The first import evaluates the rules.
+    small, large = count(SMALL), count(LARGE)
+    per_record = {name: (large[name] - small[name]) / (LARGE - SMALL) for name in counted}
+    assert 2 <= per_record["reviews"] <= 2.2  # The creation, the status, and a share of the ZoneUnits.
+    assert per_record["evaluations"] == 0
+    assert 1 <= per_record["decodes"] <= 15
+    assert per_record["HTTP requests"] <= 0.05
 
 
 def test_applying_the_manifests_of_an_import_keeps_their_finalizer(product: Up, work: Work, tmp_path: Path) -> None:

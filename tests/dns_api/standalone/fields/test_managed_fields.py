@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import copy
 from typing import Any
+from unittest.mock import patch
 
 from hypothesis import given
+from hypothesis import strategies as st
 
+from dns_api.standalone.fields import managed_fields
 from dns_api.standalone.fields.fieldset import contains, union
 from dns_api.standalone.fields.managed_fields import MAX_UPDATE_MANAGERS
 from dns_api.standalone.openapi.builtin import get_builtin_schema
 from dns_api.standalone.schema.structural import StructuralSchema, parse_node
+from lib.base.memo import Memo
 from tests.dns_api.standalone.fields.builder import OBJECTS, apply, obj, owners, update, with_status
 
 
@@ -178,3 +182,13 @@ def test_every_field_has_an_owner_after_update(one: dict[str, Any], two: dict[st
         together = union(together, fields)
     assert contains(together, owners(fresh)[("alice", "Update")])
     assert contains(owners(fresh)[("alice", "Update")], together)
+
+
+@given(OBJECTS, st.lists(st.tuples(OBJECTS, st.sampled_from(["alice", "bob"]), st.sampled_from(["", "status"]))))
+def test_remembered_update_equals_a_computed_one(first: dict[str, Any], edits: list[tuple[Any, str, str]]) -> None:
+    live = update(None, first)
+    for new, manager, subresource in edits:
+        with patch.object(managed_fields, "_TRACKED", Memo(max_bytes=0)):
+            expected = update(live, new, manager, subresource=subresource)
+        for _ in range(2):
+            assert update(live, new, manager, subresource=subresource) == expected

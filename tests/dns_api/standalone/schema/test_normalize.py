@@ -106,3 +106,16 @@ def test_skipping_unchanged_subtrees_does_not_change_result(stored: Any, edited:
 
 def test_untyped_field_can_preserve_unknown_fields() -> None:
     assert StructuralSchema.parse(root({"x-kubernetes-preserve-unknown-fields": True})).prune({"spec": {"a": 1}}) == []
+
+
+@given(JSON, JSON, st.sampled_from(["a", "b", "c", "d"]), st.sampled_from(["spec", "unknown"]))
+def test_quick_pass_gives_the_result_of_pruning_and_defaulting(
+    stored: Any, sent: Any, field: str, section: str
+) -> None:
+    old = copy.deepcopy({"spec": {field: stored}})
+    NESTED.normalize(old)
+    for previous in (None, old):
+        new, expected = (copy.deepcopy({section: {field: sent}}) for _ in range(2))
+        dropped = NESTED.prune(expected)
+        NESTED.default(expected)
+        assert (NESTED.normalize(new, previous), new) == (dropped, expected)
