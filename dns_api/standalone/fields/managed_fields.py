@@ -11,7 +11,7 @@ import orjson
 from dns_api.standalone.fields.compare import Comparison, compare
 from dns_api.standalone.fields.fieldset import FieldSet, difference, intersection, union
 from dns_api.standalone.fields.merge_schema import MergeSchema, derive_merge_schema
-from dns_api.standalone.schema.equality import select_changed
+from dns_api.standalone.schema.equality import json_equal
 from dns_api.standalone.schema.structural import StructuralSchema
 from lib.base.memo import Memo
 
@@ -19,6 +19,7 @@ MAX_UPDATE_MANAGERS: Final = 10
 MAX_MANAGERS: Final = 64
 """The entries that clients can give an object. Every change is compared with each of them."""
 _MAX_IDENTITY_CHARS: Final = 512
+_SCALARS: Final = frozenset({str, int, bool, float})
 _FIELDS_TYPE: Final = "FieldsV1"
 _ANCIENT_CHANGES_MANAGER: Final = "ancient-changes"
 APPLY: Final = "Apply"
@@ -256,7 +257,7 @@ def track_update(
         track()
         return
     # A bulk operation makes the same change to many objects, such as giving them a status or removing their finalizer.
-    change = orjson.dumps([get_managed_fields(old), _select_difference(old, new), _select_difference(new, old)])
+    change = orjson.dumps([get_managed_fields(old), _outline_change(old, new)])
     key = (schema.identity, manager_id, has_status, now, change)
     if known := _TRACKED.get(key):
         new.setdefault("metadata", {})["managedFields"] = orjson.loads(known)
@@ -267,13 +268,19 @@ def track_update(
         _TRACKED.put((*key[:-1], _trim(change)), _trim(encoded), len(change) + len(encoded) + _MAX_IDENTITY_CHARS)
 
 
-def _select_difference(obj: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
-    """Return the sections of an object, and the fields of its metadata, that are not the same in `other`."""
-    sections = {name: value for name, value in obj.items() if name != "metadata"}
-    return {
-        **select_changed(sections, other),
-        "metadata": select_changed(obj.get("metadata", {}), other.get("metadata", {})),
-    }
+def _outline_change(old: Any, new: Any) -> Any:
+    """Describe the difference between two values, without the scalars, whose content cannot affect who owns them."""
+    if type(old) in _SCALARS and type(new) in _SCALARS:
+        return "modified"
+    if not (type(old) is dict and type(new) is dict and old and new):
+        return ["replaced", old, new]
+    outline: dict[str, Any] = {name: ["removed", value] for name, value in old.items() if name not in new}
+    for name, value in new.items():
+        if name not in old:
+            outline[name] = "added" if type(value) in _SCALARS else ["added", value]
+        elif not json_equal(old[name], value):
+            outline[name] = _outline_change(old[name], value)
+    return outline
 
 
 def _trim(encoded: bytes) -> bytes:

@@ -192,3 +192,18 @@ def test_remembered_update_equals_a_computed_one(first: dict[str, Any], edits: l
             expected = update(live, new, manager, subresource=subresource)
         for _ in range(2):
             assert update(live, new, manager, subresource=subresource) == expected
+
+
+def test_updates_that_differ_only_in_scalars_are_computed_once() -> None:
+    def annotate(name: str, text: str) -> Any:
+        live = update(None, obj(ttl=1))
+        live["metadata"]["annotations"] = {"kept": text}
+        new = obj(ttl=len(text) + 1)
+        new["metadata"]["annotations"] = {"kept": text, name: text}
+        return owners(update(live, new, "bob"))["bob", "Update"]
+
+    with patch.object(managed_fields, "_TRACKED", memo := Memo[Any, bytes](max_bytes=1 << 20)):
+        first, size_bytes = annotate("a", "x"), memo.size_bytes
+        assert (annotate("a", "yy"), memo.size_bytes) == (first, size_bytes)
+        assert size_bytes > 0
+        assert annotate("b", "x")["f:metadata"] == {"f:annotations": {"f:b": {}}}
