@@ -17,6 +17,7 @@ import structlog
 from controllers.api.condition import ConditionStatus
 from controllers.api.derived import is_for_source
 from controllers.api.endpoint import EndpointConversion
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, RESTORE_HOLDER, ZONES
 from controllers.api.pause import LEASE_NAME
 from controllers.api.provider import Provider, parse_provider
@@ -185,6 +186,7 @@ class Manager:
         shared.register_indexes()
         self._health = HealthMonitor(config.health)
         context = ProviderContext(client, shared, self._recorder, health=self._health, is_absent=self._is_source_absent)
+        self._reverts = context.reverts
         self._providers = [provider.attach(context) for provider in config.providers]
         self.conversion_apis = tuple(
             ConversionApi(item.endpoint) for item in config.providers if item.endpoint is not None
@@ -364,8 +366,7 @@ class Manager:
                     controllers.append(stack.enter_context(self._invalid_objects.lead()))
                 async with asyncio.TaskGroup() as tasks:
                     if self._config.record_history:
-                        trusts_users = self._config.api_records_users
-                        tasks.create_task(HistoryRecorder(self._client, self._core, trusts_users=trusts_users).run())
+                        tasks.create_task(self._build_history_recorder().run())
                     for controller in controllers:
                         tasks.create_task(controller.run())
                     for queue in conversions:
@@ -384,6 +385,12 @@ class Manager:
         elif reference.kind == RECORD_SETS.kind:
             found = self._core.record_sets.get(key)
         return found.meta.uid if found is not None else ""
+
+    def _build_history_recorder(self) -> HistoryRecorder:
+        informers = (each for app in self._apps for each in app.informers)
+        endpoints = next((each for each in informers if each.ref == ENDPOINT_RECORD_SETS), None)
+        trusts_users = self._config.api_records_users
+        return HistoryRecorder(self._client, self._core, endpoints, self._reverts, trusts_users=trusts_users)
 
     def _build_auditor(self) -> Auditor:
         core = self._core

@@ -1,8 +1,8 @@
 """The annotation by which the history knows that several writes are one action, such as one command or click.
 
-A client sets it on each RecordSet that it writes. The annotation stays when someone else edits the RecordSet later, so
-its value names the write that it is about. For example, `dns-api-record/3f9c01d2a47b/4` says that generation 4 belongs
-to the action 3f9c01d2a47b of `dns-api record`.
+A client sets it on each RecordSet, Zone and ZoneClass that it writes. The annotation stays when someone else edits the
+object later, so its value names the write that it is about. For example, `dns-api-record/3f9c01d2a47b/4 OPS-12` says that
+generation 4 belongs to the action 3f9c01d2a47b of `dns-api record`, whose author gave the message "OPS-12".
 """
 
 from __future__ import annotations
@@ -20,7 +20,12 @@ NOTE_ANNOTATIONS: Final = (DESCRIPTION, PTR_ANNOTATION, FALLBACK_ANNOTATION, DIS
 """The annotations of a RecordSet that people edit, and that the history therefore keeps."""
 DELETION: Final = "deletion"
 NOTES: Final = "notes"
-_VALUE: Final = re.compile(rf"([\w.-]{{0,63}})/([0-9a-f]{{12}})/([0-9]{{1,18}}|{DELETION}|{NOTES})", re.ASCII)
+MAX_MESSAGE_CHARS: Final = 200
+ACTION_ID: Final = re.compile("[0-9a-f]{12}")
+_VALUE: Final = re.compile(
+    rf"([\w.-]{{0,63}})/({ACTION_ID.pattern})/([0-9]{{1,18}}|{DELETION}|{NOTES})(?: (.{{1,{MAX_MESSAGE_CHARS}}}))?",
+    re.ASCII,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,9 +35,10 @@ class Stamp:
     client: str
     action: str
     write: str
+    message: str | None = None
 
     def __str__(self) -> str:
-        return f"{self.client}/{self.action}/{self.write}"
+        return f"{self.client}/{self.action}/{self.write}" + (f" {self.message}" if self.message else "")
 
 
 def read_stamp(annotations: Mapping[str, str]) -> Stamp | None:

@@ -1,4 +1,4 @@
-"""The ZoneHistory kind, a bounded log of the changes to a zone's records.
+"""The ZoneHistory kind, a bounded log of the changes to a zone's records and settings.
 
 The ZoneHistory with the Zone's name stores the latest revisions. When its log outgrows `MAX_RECENT_BYTES`, the
 revisions move to a second ZoneHistory, the *archive*. An ordinary edit therefore rewrites only a few kilobytes.
@@ -15,12 +15,13 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import accumulate
+from itertools import accumulate, takewhile
 from typing import Annotated, Any, Final
 
 from pydantic import Field
 
 from controllers.api.group import GROUP, VERSION
+from controllers.api.zone_settings import SettingChange, Settings
 from controllers.api.zone_unit import UnitRecordSet, part_name
 from lib.base.model import Model, encode_canonical
 from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -43,6 +44,7 @@ _AUTOMATED_RESERVE: Final = 0.1
 
 Without a reserve, a tenant could erase the automated changes of all other namespaces by filling the log with edits.
 """
+_OTHER_PARTS: Final = ("settings", "reverts")
 CONTENT_FIELDS: Final = {"name", "type", "ttl", "options", *BODY_FIELDS}
 
 Content = dict[str, Any]
@@ -76,7 +78,9 @@ class RecordChange(Model):
     Attributes:
         author: The name that the client gave itself, or an empty string if that is unknown.
         user: The user that the API server has authenticated, if the API server records that.
-        source: What generates the RecordSet, if it is generated.
+        source: What has made the change, if that is a source, an update key or a controller.
+        forced: The update key that manages the RecordSet, if a command has changed it all the same.
+        combined: Whether this may be several edits, because the manager did not see the RecordSet between them.
         tenant: The namespace that the record belongs to, if that is not the RecordSet's namespace. The change counts
             against the tenant's share of the log.
         disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
@@ -94,6 +98,8 @@ class RecordChange(Model):
     author: str = ""
     user: str | None = None
     source: str | None = None
+    forced: str | None = None
+    combined: bool | None = None
     tenant: str | None = None
     old: Content | None = None
     new: Content | None = None
@@ -125,7 +131,20 @@ class RecordChange(Model):
 
     @property
     def changed_by(self) -> str:
-        return self.user or self.author or "unknown"
+        return self.user or self.source or self.author or "unknown"
+
+
+class Revert(Model):
+    """An edit that was made at the provider, and that the manager has overwritten with what a RecordSet declares.
+
+    `found` has the TTL and the value of each record that the provider had. It is empty if they were deleted.
+    """
+
+    namespace: str
+    record_set: str
+    name: str
+    type: str
+    found: tuple[str, ...] = ()
 
 
 class Revision(Model):
@@ -135,6 +154,7 @@ class Revision(Model):
         incomplete: Whether some of the changes were not recorded. A rollback cannot undo such a revision.
         action: The ID that all revisions of one command, click or burst of edits share. Automated changes have none,
             and neither have the revisions of version 0.2.0.
+        message: What the action's author has said about it, such as a ticket.
         continues: Whether the action began in an earlier revision.
         trimmed: Whether other changes of the action were dropped from the full log.
     """
@@ -146,6 +166,9 @@ class Revision(Model):
     action: str | None = None
     continues: bool | None = None
     trimmed: bool | None = None
+    message: str | None = None
+    settings: tuple[SettingChange, ...] | None = None
+    reverts: tuple[Revert, ...] | None = None
 
 
 class ZoneHistorySpec(Model):
@@ -165,6 +188,16 @@ class ZoneHistorySpec(Model):
         int | None,
         Field(ge=0, description="Latest revision that was moved to the archive, the ZoneHistory <zone>.part-1."),
     ] = None
+    settings: Annotated[
+        str | None, Field(description="The zone's settings after the latest revision as JSON, to detect missing edits.")
+    ] = None
+
+    def read_settings(self) -> Settings | None:
+        """Return the settings after the latest revision, or None if they are not known."""
+        with suppress(ValueError):
+            found = json.loads(self.settings or "")
+            return found if isinstance(found, dict) else None
+        return None
 
     def _lines(self) -> list[bytes]:
         with suppress(zlib.error):
@@ -175,9 +208,24 @@ class ZoneHistorySpec(Model):
                 return text.splitlines(keepends=True)
         raise ValueError("spec.log is not valid gzip data")
 
-    def decode(self) -> list[Revision]:
-        """Return the revisions, oldest first. Raises ValueError."""
-        return [Revision.model_validate_json(line) for line in self._lines()]
+    def decode(self, since: str = "") -> list[Revision]:
+        """Return the revisions from the time `since`, oldest first. Raises ValueError."""
+        revisions = map(Revision.model_validate_json, reversed(self._lines()))
+        return list(takewhile(lambda each: each.time >= since, revisions))[::-1]
+
+    def decode_with(self, archive: ZoneHistorySpec | None, since: str = "") -> list[Revision]:
+        """Like `with_archive(archive).decode(since)`, without compressing the two logs again."""
+        older: list[Revision] = []
+        if archive is not None and self.archived is not None and archive.revision >= self.archived:
+            with suppress(ValueError):
+                older = archive.decode(since)
+        last = archive.revision if archive is not None and older else 0
+        return older + [each for each in self.decode(since) if each.number > last]
+
+    def mentions(self, action: str) -> bool:
+        """Return whether a revision belongs to an action. This is much faster than `decode`. Raises ValueError."""
+        start = encode_canonical({"action": action})[:-1]
+        return any(line.startswith(start) for line in self._lines())
 
     def extend(
         self, revisions: Sequence[Revision], checksum: int, is_deleted: Callable[[str], bool] = lambda _: False
@@ -190,9 +238,8 @@ class ZoneHistorySpec(Model):
         log = _Log(self._lines() + _encode(revisions), self.dropped or {}, is_deleted)
         text = log.fit()
         latest = revisions[-1] if revisions else Revision(number=self.revision, time=self.time, changes=())
-        return ZoneHistorySpec(
-            revision=latest.number, time=latest.time, checksum=checksum, log=text, dropped=log.dropped or None
-        )
+        update = {"revision": latest.number, "time": latest.time, "checksum": checksum, "log": text}
+        return self.model_copy(update=update | {"dropped": log.dropped or None, "archived": None})
 
     def extend_recent(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec | None:
         """Return this history with one or more `revisions` appended, or None if the log would become too large.
@@ -224,7 +271,7 @@ class ZoneHistorySpec(Model):
                 # contain the recent revisions, and even newer ones. Append only the revisions that the archive lacks.
                 later = [each for each in self.decode() if each.number > archive.revision]
                 log = _compress(archive._lines() + _encode(later))
-                newest = self if later else archive
+                newest = self if later or archive.revision == self.revision else archive
                 return newest.model_copy(update={"log": log, "dropped": archive.dropped, "archived": None})
         return self.model_copy(update={"archived": None})
 
@@ -233,7 +280,7 @@ class ZoneHistorySpec(Model):
 
         The log is empty, but the revision number and the checksum are kept, so that the next revision continues them.
         """
-        return ZoneHistorySpec(revision=self.revision, time=self.time, checksum=self.checksum, archived=self.revision)
+        return self.model_copy(update={"log": "", "dropped": None, "archived": self.revision})
 
 
 def archive_name(zone: str) -> str:
@@ -252,13 +299,15 @@ def _encode(revisions: Sequence[Revision]) -> list[bytes]:
 class _Entry:
     """The unit of trimming: either the automated or the manual changes of one namespace in one revision.
 
-    `positions` are the indexes of the changes in the revision, and `text` has the changes as JSON.
+    `positions` are the indexes of the changes in the revision, and `text` has the changes as JSON. A revision's settings
+    and its reverts are entries too, whose position is the name of that field. They have a share of their own, with
+    an empty `namespace`, and no rollback needs them.
     """
 
     number: int
     namespace: str
     is_automated: bool
-    positions: Sequence[int]
+    positions: Sequence[int | str]
     text: bytes
 
 
@@ -290,7 +339,7 @@ class _Log:
 
     def __init__(self, lines: list[bytes], dropped: Mapping[str, int], is_deleted: Callable[[str], bool]) -> None:
         self._lines = lines
-        self._is_deleted = is_deleted
+        self._is_deleted: Callable[[str], bool] = lambda namespace: bool(namespace) and is_deleted(namespace)
         self.dropped = dict(dropped)
 
     def fit(self) -> str:
@@ -360,7 +409,7 @@ class _Log:
         """
         if not victims:  # The log has only revisions without changes.
             revisions = revisions[1:]
-        self.dropped |= {each.namespace: each.number for each in victims if not each.is_automated}
+        self.dropped |= {each.namespace: each.number for each in victims if each.namespace and not each.is_automated}
         omitted = {(each.number, position) for each in victims for position in each.positions}
         kept: list[dict[str, Any]] = []
         shortened: set[str] = set()
@@ -369,8 +418,9 @@ class _Log:
             changes = [each for position, each in enumerate(revision["changes"]) if (number, position) not in omitted]
             changes = [each for each in changes if number > self.dropped.get(_tenant_of(each), 0)]
             stops_rollbacks = revision.get("incomplete") and kept
-            if changes or stops_rollbacks:
-                kept.append(revision | {"changes": changes})
+            rest = {name: value for name, value in revision.items() if (number, name) not in omitted}
+            if changes or stops_rollbacks or not rest.keys().isdisjoint(_OTHER_PARTS):
+                kept.append(rest | {"changes": changes})
             if len(changes) < len(revision["changes"]) and "action" in revision:
                 shortened.add(revision["action"])
         kept = [each | {"trimmed": True} if each.get("action") in shortened else each for each in kept]
@@ -426,7 +476,7 @@ def _parse_with_sources(lines: Sequence[bytes]) -> list[dict[str, Any]]:
     sources: dict[ObjectKey, str | None] = {}
     for change in (change for revision in revisions for change in revision["changes"]):
         key = _key_of(change)
-        if not change.get("new") and "subject" not in change and sources.get(key):
+        if not change.get("new") and "subject" not in change and "forced" not in change and sources.get(key):
             change.setdefault("source", sources[key])
         sources[key] = change.get("source")
     return revisions
@@ -466,6 +516,8 @@ def _entries_of(revisions: Sequence[Mapping[str, Any]]) -> Iterator[_Entry]:
         for (namespace, is_automated), positions in groups.items():
             text = encode_canonical([changes[each] for each in positions])
             yield _Entry(revision["number"], namespace, is_automated, positions, text)
+        for name in filter(revision.get, _OTHER_PARTS):
+            yield _Entry(revision["number"], "", name == "reverts", [name], encode_canonical(revision[name]))
 
 
 def _rank(newest_first: Iterable[_Entry], measure: _Measure) -> list[_Candidate]:

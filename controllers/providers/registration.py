@@ -13,6 +13,7 @@ from importlib.util import find_spec
 from typing import Any
 
 from controllers.api.endpoint import EndpointConversion
+from controllers.api.zone_history import Revert
 from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter, ZoneClassConverter
 from controllers.core.providercontract.extension_kind import ExtensionKind
@@ -45,6 +46,7 @@ class ProviderContext:
     clock: Callable[[], float] = system.monotonic
     health: HealthMonitor = field(default_factory=HealthMonitor)
     is_absent: Callable[[str], bool] = lambda _: False
+    reverts: Channel[tuple[ObjectKey, Revert]] = field(default_factory=Channel)
 
     def for_controllers(self, binding: ProviderBinding, converter: Converter | None = None) -> ControllerContext:
         """Create the context for one leadership term. `converter` calls the Provider's conversion webhook."""
@@ -62,6 +64,7 @@ class ProviderContext:
             self.clock,
             ProviderHealth(self.health),
             self.is_absent,
+            self.reverts,
         )
 
 

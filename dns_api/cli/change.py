@@ -40,6 +40,7 @@ Advise = Callable[[Client, Plan, Result], AsyncIterator[str | CommandError]]
 _HARMS: Final = {
     Severity.EXPOSURE: "This makes private data public.",
     Severity.OUTAGE: "This affects names that are in use.",
+    Severity.IRREVERSIBLE: "This cannot be undone.",
 }
 
 
@@ -48,7 +49,7 @@ def ask_always(plan: Plan) -> str:
 
 
 def ask_if_harmful(plan: Plan, question: str = "") -> str:
-    """Return a question that says so if a plan exposes private data or takes other names offline, or else empty text."""
+    """Return a question that says so if a plan has one of the `_HARMS`, or else empty text."""
     harms = [text for severity, text in _HARMS.items() if plan.has(severity)]
     return " ".join([*harms, question or "Continue?"]) if harms else ""
 
@@ -81,6 +82,8 @@ def run_change(
         timeout_s = flags.timeout_s + plan.proposal.delay_s
         context, wait_s = WriteContext(client, timeout_s, line_progress()), timeout_s if flags.wait else None
         result = await carry_out(context, plan, confirmed, wait_s=wait_s, around_wait=with_progress)
+        if result.error and (command := plan.proposal.retry_command):
+            return replace(result, notes=[*result.notes, f"To finish this, run `{command}`, which is safe to repeat."])
         if advise and not result.error:
             with suppress(KubeError):  # The change is made, even if the advice about it cannot be read.
                 async for each in advise(client, plan, result):

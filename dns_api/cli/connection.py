@@ -13,6 +13,7 @@ from typing import Annotated, Final
 import aiohttp
 import typer
 
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.result import EXIT_ERROR, Result, Status, interrupted
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.escaping import escape_line
@@ -95,6 +96,7 @@ def load_connection(kubeconfig: Path | None, context: str | None, *, is_local: b
     context = None if files and files.discovered else context
     environ = {} if is_local else dict(os.environ)
     client = config.connect(files, context, environ=environ, field_manager=FIELD_MANAGER, warn=receive_warning)
+    client.message = current_action().message
     if files is None:
         return Connection(client, _pod_namespace(), "(in-cluster)")
     resolved = config.read_context(files, context)

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import functools
+import inspect
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
-from typing import Any, Final
+from typing import Annotated, Any, Final
 
 import typer
 
 from dns_api.cli.connection import CommandFailure, print_error
 from dns_api.cli.flags import OutputFormat, format_data, print_data
+from dns_api.operations.change.action import as_one_action
 from dns_api.operations.change.result import Result, Status, failure
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
@@ -21,19 +23,42 @@ from lib.kube.objects import Manifest
 STRUCTURED: Final[tuple[str, ...]] = (OutputFormat.JSON, OutputFormat.YAML)
 
 
-def writes[**P](command: Callable[P, None]) -> Callable[P, None]:
-    """Mark a command that writes. If an error ends it before it calls `finish`, -o still prints a result.
+def _check_message(text: str | None) -> str | None:
+    """Return the first line, so that a whole commit message can be given."""
+    if not (text := escape_line((text or "").strip().partition("\n")[0].strip())):
+        return None
+    from controllers.api.action import MAX_MESSAGE_CHARS  # Slow to import.
 
-    The command's format is its parameter `output`, or that field of one of its option groups.
+    if len(text) > MAX_MESSAGE_CHARS:
+        raise typer.BadParameter(f"its first line must have at most {MAX_MESSAGE_CHARS} characters, got {len(text):,}")
+    return text
+
+
+MessageOption = Annotated[
+    str | None,
+    typer.Option(metavar="TEXT", callback=_check_message, help="Ticket, commit or reason to keep with the change."),
+]
+
+
+def writes(command: Callable[..., None]) -> Callable[..., None]:
+    """Mark a command that writes. All its writes are one action, and it gets the option --message for that.
+
+    If an error ends it before it calls `finish`, -o still prints a result. The command's format is its parameter
+    `output`, or that field of one of its option groups.
     """
 
     @functools.wraps(command)
-    def wrapper(*args: P.args, **kwargs: P.kwargs) -> None:
+    def wrapper(*args: Any, message: str | None = None, **kwargs: Any) -> None:
         holders: list[Any] = [each for each in kwargs.values() if hasattr(each, "output")]
         output: Any = holders[0].output if holders else kwargs["output"]
-        with reporting_failure(output, is_comment=any(hasattr(each, "print_manifests") for each in holders)):
+        is_comment = any(hasattr(each, "print_manifests") for each in holders)
+        with reporting_failure(output, is_comment=is_comment), as_one_action(message=message):
             command(*args, **kwargs)
 
+    signature = inspect.signature(command)
+    option = inspect.Parameter("message", inspect.Parameter.KEYWORD_ONLY, default=None)
+    wrapper.__signature__ = signature.replace(parameters=[*signature.parameters.values(), option])  # type: ignore[attr-defined]
+    wrapper.__annotations__ = {**command.__annotations__, "message": MessageOption}
     return wrapper
 
 
@@ -82,6 +107,8 @@ def finish(
     """
     if not has_text:
         print_result(result, to_stderr=uses_stdout or output in STRUCTURED)
+    if result.undo_hint:
+        typer.echo(result.undo_hint, err=True)
     is_refused = result.status in (Status.REJECTED, Status.FAILED)
     if manifests is not None and output == OutputFormat.YAML:
         typer.echo("" if is_refused else dump_yaml(list(map(declared_fields, manifests))), nl=False)

@@ -13,6 +13,7 @@ from functools import partial
 from http import HTTPStatus
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, TypedDict, Unpack
+from urllib.parse import quote
 from weakref import WeakValueDictionary
 
 from lib.kube import errors
@@ -25,6 +26,7 @@ from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, dump_json
 from lib.kube.own_writes import UnseenWrites, Write
 from lib.kube.retry import retry_throttled
 from lib.kube.transport import (
+    MESSAGE_MARK,
     ClientConfig,
     ConfigLoader,
     Transport,
@@ -249,6 +251,8 @@ class Client:
         self._caches: dict[tuple[str, str], list[UnseenWrites]] = {}
         self._batches = BatchQueue(self._post_batch)
         self.failure_log = FailureLog()
+        self.message: str | None = None
+        """The reason for this client's requests, for the server's audit log. Set it before the client is opened."""
 
     async def __aenter__(self) -> Self:
         if self._transport is not None:
@@ -257,10 +261,11 @@ class Client:
         return self
 
     async def _create_transport(self) -> Transport:
+        agent = self._field_manager + (MESSAGE_MARK + quote(self.message, safe=" /:#@,") if self.message else "")
         if isinstance(self._config, TransportFactory):
-            return self._config.create(self._field_manager, self._warn)
+            return self._config.create(agent, self._warn)
         config = self._loaded = self._config if isinstance(self._config, ClientConfig) else await self._config()
-        return HttpTransport(config, connections=self._connections, user_agent=self._field_manager, warn=self._warn)
+        return HttpTransport(config, connections=self._connections, user_agent=agent, warn=self._warn)
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None

@@ -23,6 +23,10 @@ async def _no_refresh() -> bool:
     return False
 
 
+MESSAGE_MARK: Final = "/message "
+"""Starts a client's message in its User-Agent. API servers take only the part before a slash for the field manager."""
+
+
 @dataclass(frozen=True, slots=True)
 class ClientConfig:
     """The address and credentials of an API server. `url` may include a path prefix.

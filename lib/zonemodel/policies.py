@@ -15,6 +15,7 @@ from ipaddress import IPv4Network, IPv6Network
 from typing import Final
 
 from lib.base.spelling import is_one_edit_away
+from lib.zonemodel.records import RecordType
 
 SPF_POLICY: Final = re.compile(r"v=spf1(?: |$)", re.IGNORECASE)
 SPF_LOOKALIKE: Final = re.compile(r"""[\s"']*(?:v\s*[=:]\s*s(?:pf|fp)\s?1?(?![0-9])|spf1 )[\s;,]*""", re.IGNORECASE)
@@ -26,6 +27,8 @@ MAX_POLICY_CHARS: Final = 4096
 
 _DMARC_VERSION: Final = re.compile(r"\s*v\s*=\s*DMARC1\b", re.IGNORECASE)
 _DKIM_VERSION: Final = re.compile(r"\s*v\s*=\s*DKIM1\b", re.IGNORECASE)
+_VERSION_TAG: Final = re.compile(rb"\s*v\s*=\s*([a-z]+)[0-9]", re.IGNORECASE)
+_NULL_MX: Final = bytes(3)
 _DKIM_KEY_TAG: Final = re.compile(r"(?:^|;)\s*p\s*=")
 _BARE_VERSION_TAG: Final = re.compile(r"v=(?:DMARC1|DKIM1|STSv1|TLSRPTv1|BIMI1)", re.IGNORECASE)
 _BARE_DKIM_TAG: Final = re.compile(r"[ghknst]=[^;]*")
@@ -323,3 +326,22 @@ def correct_caa(text: str) -> str:
         value = f"mailto:{value}"
     corrected = f"{flags} {tag} {value}"
     return "" if any(caa_errors(corrected)) else corrected
+
+
+def find_rival_values(kind: RecordType, returning: Iterable[bytes], present: Iterable[bytes]) -> bytes | None:
+    """Return one of the `present` values that must not be published together with one of `returning`, or None.
+
+    Receivers ignore all SPF, DMARC or DKIM records of a name that has two of the same kind.
+    """
+    old, new = list(returning), list(present)
+    if kind is RecordType.TXT:
+        versions = set(map(_version_tag, old)) - {None}
+        return next((each for each in new if _version_tag(each) in versions), None)
+    is_single = kind in ("CNAME", "DNAME") or (kind is RecordType.MX and _NULL_MX in (*old, *new))
+    return new[0] if is_single and old and new else None
+
+
+def _version_tag(rdata: bytes) -> bytes | None:
+    """Return the kind of policy that a TXT value has. Its first string starts after one octet for the length."""
+    found = _VERSION_TAG.match(rdata, 1)
+    return found[1].lower() if found else None

@@ -71,7 +71,7 @@ class User:
     def states(self):
         return {
             spec["name"]: State(
-                *spec["a"]["addresses"],
+                " ".join(spec["a"]["addresses"]),
                 spec["ttl"],
                 each["metadata"].get("annotations", {}).get(DESCRIPTION) or spec.get("options", {}).get("comment", ""),
                 spec.get("disabled", False),
@@ -136,17 +136,6 @@ def draw_action(dice, names, model):
     return wanted
 
 
-def state_after_undo(before, after, current):
-    """An undo takes back the records and the comment separately, and each only if the action has changed it."""
-    if before is None or after is None:
-        return before
-    has_changed_records = replace(before, comment="") != replace(after, comment="")
-    if current is None and not has_changed_records:
-        return None
-    comment = before.comment if before.comment != after.comment else current.comment if current else None
-    return replace(before if has_changed_records else current, comment=comment)
-
-
 @pytest.mark.parametrize("seed", range(effort(2, full=20)))
 @pytest.mark.parametrize("user", [HOSTED, "route53", "cloudflare"], indirect=True)
 def test_any_action_of_two_authors_can_be_undone_alone(user, seed):
@@ -177,16 +166,18 @@ def test_any_action_of_two_authors_can_be_undone_alone(user, seed):
         undoable += zip(own, made, strict=True)
 
     entry, action = dice.choice(undoable)
-    output = user.undo("--revision", str(entry["number"]))
-    expected = {name: state_after_undo(*action[name], model[name]) for name in action}
-    overwrites = any(model[name] not in (action[name][1], expected[name]) for name in action)
-    assert not overwrites or "and the undo overwrites that" in output
+    result = user.zone("undo", "--yes", "--revision", str(entry["number"]))
+    alone = {name for name in action if f"{name}.{user.view.domain} A is left as it is" in result.stderr}
+    assert result.code == (3 if alone else 0), result
     found = user.states()
-    for name, state in (model | expected).items():
-        if state and state.comment is None:  # A later action has deleted the record, together with its comment.
-            state = replace(state, comment=found[name].comment)
-        assert found.get(name) == state, (name, action.get(name), model[name])
-        assert user.view.answers(name) == (only(state.address) if state and not state.disabled else only())
+    for name, current in model.items():
+        before, after = action.get(name, (current, current))
+        if current == after or name in alone:
+            state = current if name in alone else before
+            assert (found.get(name), current == after and name in alone) == (state, False), (name, before, after)
+            assert user.view.answers(name) == (only(state.address) if state and not state.disabled else only())
+        elif current and (after is None or current.address != after.address):
+            assert current.address in found[name].address.split()  # test_undo_values.py has the exact model of this.
 
 
 def test_deleting_300_records_in_the_console_is_one_entry_and_undo_brings_back_all(user):
@@ -229,15 +220,13 @@ def test_undo_keeps_later_edits_and_can_be_limited_to_a_name(user):
     user.record("add", "other", "A", "192.0.2.7")
     user.record("add", "h2", "A", "192.0.2.8")
 
-    assert "overwrites" not in user.undo("--revision", deletion, "--name", "h0")
+    user.undo("--revision", deletion, "--name", "h0")
     assert set(user.states()) == {"h0", "h2", "other"}
-    asked = user.zone("undo", "--revision", deletion)
-    assert (asked.code, user.states()["h2"].address) == (1, "192.0.2.8")
-    assert f"has changed h2.{user.view.domain} A since, and the undo overwrites that" in asked.stderr
+    assert user.zone("undo", "--revision", deletion).code == 1
+    assert set(user.states()) == {"h0", "h2", "other"}
     user.undo("--revision", deletion)
-    assert user.states() == {f"h{n}": State(f"198.18.0.{n + 1}", comment=f"host {n}") for n in range(3)} | {
-        "other": State("192.0.2.7", user.states()["other"].ttl)
-    }
+    assert user.view.answers("h2") == only("192.0.2.8", "198.18.0.3")
+    assert user.view.answers("h1") == only("198.18.0.2")
     assert "did not change other." in user.zone("undo", "--revision", deletion, "--name", "other").stderr
     assert "does not exist" in user.zone("undo", "--revision", "999").stderr
 
@@ -301,7 +290,8 @@ def test_history_has_no_unpublished_record_of_a_tenant(user):
     cluster.world.sleep(10)
     cluster.patch(secret, {"metadata": {"annotations": {DESCRIPTION: "until Monday"}}})
     result = cluster.cli.run("record", "delete", f"launch.{user.view.domain}", "A", "-n", SHOP)
-    assert "cannot be undone" in result.stderr
+    assert (result.code, "This cannot be undone" in result.stderr, cluster.get(secret) is None) == (1, True, False)
+    cluster.cli.ok("record", "delete", f"launch.{user.view.domain}", "A", "-n", SHOP, "--yes")
     assert not re.search("launch|192.0.2.77|until", json.dumps(stored_revisions(user)))
 
 
@@ -331,6 +321,14 @@ def test_plan_says_first_that_an_action_does_not_fit_in_the_history(user):
         arguments = ("zone", "import", "-", "--origin", user.view.domain, "--apply", "--dry-run", "-n", PLATFORM)
         result = user.view.cluster.cli.run(*arguments, stdin=part)
         assert ("too large for the history" in result.stderr) is is_warned
+
+    result = user.view.cluster.cli.run(*arguments[:6], "-n", PLATFORM, stdin=text)
+    assert (result.code, "earlier entries" in result.stderr, "This cannot be undone" in result.stderr) == (
+        1,
+        True,
+        True,
+    )
+    assert len(user.view.cluster.list(RECORD_SETS)) == 1
 
 
 def test_rename_and_restore_are_one_entry_each(user, tmp_path):

@@ -10,6 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from controllers.api.group import KEEP_RECORDS, RECORD_SETS, ZONES
+from controllers.api.zone_history import ZONE_HISTORIES, ZoneHistorySpec
 from dns_api.operations.history.release import ReleaseRecords
 from dns_api.operations.output.errors import CommandError
 from tests.controllers.providers.cloudflare.harness import TOKEN
@@ -106,14 +107,45 @@ def test_later_edits_of_adopted_records_are_taken_back_before_the_release(zone):
     assert (zone.records("new"), zone.managed()) == (before, set())
 
 
-@pytest.mark.parametrize("command", [("undo", "--revision", "1"), ("rollback", "--to", "0")], ids=["undo", "rollback"])
 @pytest.mark.parametrize("zone", ["cloudflare"], indirect=True)
-def test_released_record_loses_the_proxy_that_a_later_edit_has_turned_on(zone, command):
+def test_later_edit_of_an_adopted_record_outlasts_an_undo_but_not_a_rollback(zone):
     before = zone.records()
     zone.import_in_place()
     zone.run("record", "set", f"www.{DOMAIN}", "A", "--proxied", "--yes")
-    assert zone.records() != before
-    zone.run("zone", command[0], DOMAIN, *command[1:], "--yes")
+    edited = zone.records()
+    assert edited != before
+    result = zone.view.cluster.cli.run("zone", "undo", DOMAIN, "--revision", "1", "--yes", "-n", PLATFORM)
+    assert (result.code, "edited since its records were adopted" in result.stderr) == (3, True)
+    assert (zone.records(), zone.managed()) == (edited, {"www"})
+    zone.run("zone", "rollback", DOMAIN, "--to", "0", "--yes")
+    assert (zone.records(), zone.managed()) == (before, set())
+
+
+@pytest.mark.parametrize("command", [("undo", "--revision", "1"), ("rollback", "--to", "0")], ids=["undo", "rollback"])
+@pytest.mark.parametrize("zone", ["cloudflare"], indirect=True)
+def test_record_of_unknown_origin_is_released_and_named(zone, command):
+    cluster, before = zone.view.cluster, zone.records()
+    zone.import_in_place()
+    cluster.world.sleep(10)
+    cluster.remove_managers()
+    (stored,) = cluster.list(ZONE_HISTORIES)
+    spec = ZoneHistorySpec.model_validate(stored["spec"])
+    # Version 0.2.0 stored neither the action nor whether a RecordSet adopts.
+    older = [
+        each.model_copy(
+            update={
+                "action": None,
+                "changes": tuple(change.model_copy(update={"adopts": None, "after": None}) for change in each.changes),
+            }
+        )
+        for each in spec.decode()
+    ]
+    cluster.patch(stored, {"spec": {"log": ZoneHistorySpec().extend(older, spec.checksum).log}})
+    cluster.restore_managers()
+    for option in ("--disable", "--enable"):
+        zone.run("record", "set", f"mail.{DOMAIN}", "A", option)
+    result = cluster.cli.run("zone", command[0], DOMAIN, *command[1:], "--yes", "-n", PLATFORM)
+    assert (result.code, f"mail.{DOMAIN} A stays at the provider" in result.stderr) == (3, True), result
     assert (zone.records(), zone.managed()) == (before, set())
 
 
@@ -121,7 +153,7 @@ def test_released_record_loses_the_proxy_that_a_later_edit_has_turned_on(zone, c
 def test_released_record_that_returns_disabled_is_reported_as_still_served(zone):
     zone.import_in_place()
     zone.run("record", "set", f"www.{DOMAIN}", "A", "--disable")
-    zone.run("zone", "undo", DOMAIN, "--revision", "1", "--yes")
+    zone.run("zone", "rollback", DOMAIN, "--to", "0", "--yes")
     result = zone.view.cluster.cli.run("zone", "undo", DOMAIN, "--yes", "-n", PLATFORM)
     assert (result.code, "still serves its released records" in result.stderr) == (3, True)
     zone.import_in_place()
@@ -131,7 +163,7 @@ def test_released_record_that_returns_disabled_is_reported_as_still_served(zone)
 
 @pytest.mark.parametrize(
     "command",
-    [("undo",), ("undo", "--revision", "2"), ("rollback", "--to", "2"), ("rollback", "--to", "1")],
+    [("undo",), ("rollback", "--to", "2"), ("rollback", "--to", "1")],
     ids=" ".join,
 )
 @pytest.mark.parametrize("last_try", ["192.0.2.9", "192.0.2.50"], ids=["other value", "same value"])
@@ -145,6 +177,7 @@ def test_value_that_the_provider_has_refused_does_not_overwrite_the_adopted_reco
         assert zone.records("shop") == before
     zone.run("zone", "import", f"--{zone.view.provider}", DOMAIN, "--apply", "--yes")
     assert (zone.records("shop"), zone.summaries()[-1]) == (before, "Adopted shop A")
+    assert zone.view.cluster.cli.run("zone", "undo", DOMAIN, "--revision", "2", "--yes", "-n", PLATFORM).code == 3
     zone.run("zone", command[0], DOMAIN, *command[1:], "--yes")
     assert (zone.records("shop"), zone.managed()) == (before, set(ADDRESSES))
 

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from typing import Any, Final, cast
+from unittest.mock import patch
 
 import dns.opcode
 import pytest
 
+from controllers.api.group import RECORD_SETS
 from controllers.runtime.controller import Controller
+from dns_api.standalone.store.record import Event
 from tests.simulator.backends import CloudflareBackend, Rfc2136Backend, Route53Backend, WebhookBackend
-from tests.simulator.cluster import API, MANAGERS, Cluster
+from tests.simulator.cluster import API, MANAGERS, Cluster, Object
 from tests.simulator.network import Packet
 from tests.simulator.web_servers import WEB, WEB_ADDRESSES
 from tests.simulator.world import Process
@@ -39,6 +42,42 @@ def kill_at_write(cluster: Cluster, component: str, writes: int) -> Iterator[Non
     cluster.listeners.append(count)
     try:
         yield
+    finally:
+        cluster.listeners.remove(count)
+
+
+class CommandKilledError(BaseException):
+    """Ends a command as SIGKILL would. It is no Exception, so that the command cannot handle it."""
+
+
+@contextmanager
+def kill_command_at_write(cluster: Cluster, writes: int) -> Iterator[list[bool]]:
+    """Kill the block's command at the nth change to the spec or the existence of a RecordSet. Yields `[True]` then."""
+    world, killed, seen = cluster.world, list[bool](), set[object]()
+
+    def version(obj: Object) -> object:
+        return obj["metadata"]["uid"], obj["metadata"].get("generation"), "deletionTimestamp" in obj["metadata"]
+
+    before = set(map(version, cluster.list(RECORD_SETS)))
+
+    def count(event: Event) -> None:
+        if event.record.key.plural == RECORD_SETS.plural and version(event.record.object()) not in before:
+            seen.add(version(event.record.object()))
+
+    def run(main: Coroutine[Any, Any, Any]) -> Any:
+        process = world.spawn("command", main)
+        world.run_until(lambda: process.has_ended or len(seen) >= writes)
+        if not process.has_ended:
+            process.kill()
+            killed.append(True)
+            raise CommandKilledError
+        assert process.main is not None
+        return process.main.result()
+
+    cluster.listeners.append(count)
+    try:
+        with patch.object(world, "run", run), suppress(CommandKilledError):
+            yield killed
     finally:
         cluster.listeners.remove(count)
 

@@ -93,8 +93,10 @@ class Process:
             return "::1"
         return LOOPBACK if ip_address(destination).is_loopback else self.address
 
-    def start_task[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        return self.loop.create_task(work, context=contextvars.Context())
+    def start_task[T](
+        self, work: Coroutine[Any, Any, T], context: contextvars.Context | None = None
+    ) -> asyncio.Task[T]:
+        return self.loop.create_task(work, context=contextvars.Context() if context is None else context)
 
     def run[T](self, work: Coroutine[Any, Any, T], timeout_s: float = inf) -> T:
         """Run the world until `work` has finished in this process, and return its result."""
@@ -259,9 +261,9 @@ class World(system.System):
         return SimulatedChild(self.current, module)
 
     def run[T](self, main: Coroutine[Any, Any, T]) -> T:
-        """Run a command in a process of its own."""
-        process = self.spawn("command", main)
-        assert process.main is not None
+        """Run a command in a process of its own. Like `asyncio.run`, it sees the context variables of the caller."""
+        process = Process(self, "command", LOOPBACK, None)
+        process.main = process.start_task(main, contextvars.copy_context())
         self.run_until(lambda: process.has_ended)
         return cast(T, process.main.result())
 

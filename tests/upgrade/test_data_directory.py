@@ -58,6 +58,10 @@ async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(tmp_path: Path
                 await scenario.check_everything_still_works()
                 assert product.logged_errors() == ""
                 await scenario.check_old_backup_restores()
+            product.stop()
+            product.entry = previous.entry
+            with pytest.raises(AssertionError, match="which is newer than this version"):
+                product.start()
         finally:
             product.stop()
 

@@ -61,6 +61,9 @@ spec:
                 type: integer
                 description: Latest revision that was moved to the archive, the ZoneHistory <zone>.part-1.
                 minimum: 0
+              settings:
+                type: string
+                description: The zone's settings after the latest revision as JSON, to detect missing edits.
     additionalPrinterColumns:
     - name: Revision
       type: integer

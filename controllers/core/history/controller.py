@@ -1,4 +1,4 @@
-"""Recording of ZoneUnit changes in ZoneHistories.
+"""Recording of the changes to ZoneUnits and to settings in ZoneHistories.
 
 Changes are collected in memory and written later, so the history cannot delay them. A checksum reveals those that
 were lost in between.
@@ -17,14 +17,19 @@ from itertools import accumulate
 from operator import xor
 from typing import Any, Final
 
+from cachetools import FIFOCache
+
+from controllers.api.endpoint import EndpointRecordSet
 from controllers.api.group import API_VERSION, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
+from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_history import (
     MAX_RECENT_BYTES,
     ZONE_HISTORIES,
     Content,
     RecordChange,
+    Revert,
     Revision,
     ZoneHistorySpec,
     archive_name,
@@ -32,18 +37,23 @@ from controllers.api.zone_history import (
     parse_history,
     record_checksum,
 )
+from controllers.api.zone_settings import Settings
+from controllers.api.zone_sources import format_source
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.core.history.authors import Authors
 from controllers.core.history.observer import Observer
 from controllers.core.history.pending import Batch, Observation, ZoneState
-from controllers.core.state.inputs import CoreInformers, zone_key_of
-from controllers.runtime.controller import Controller, Requeue, old_and_new
+from controllers.core.history.settings import describe_edits, read_settings
+from controllers.core.state.inputs import CLASS_INDEX, CoreInformers, class_key_of, zone_key_of
+from controllers.runtime.controller import Channel, Controller, Requeue, old_and_new
 from controllers.runtime.writes import run_concurrently
 from lib.base import system
+from lib.base.model import encode_canonical
 from lib.base.timestamp import format_micro_time, utc_now
 from lib.kube.client import Client
 from lib.kube.errors import KubeError, NotFound
 from lib.kube.fencing import writes_allowed
-from lib.kube.informer import Change
+from lib.kube.informer import Change, Informer
 from lib.kube.objects import ObjectKey, ObjectMeta
 
 QUIET_S: Final = 0.3
@@ -52,6 +62,7 @@ MAX_DELAY_S: Final = 3.0
 ARCHIVE_PAUSE_S: Final = 3.0
 """The pause after an archive is written. It has up to 512 KiB, and a burst of large changes would rewrite it for each one."""
 SHUTDOWN_S: Final = 1.0
+MAX_DELETED_SOURCES: Final = 2048
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +80,20 @@ class _Stored:
 class HistoryRecorder:
     """The writer of ZoneHistories. Start it before the core controller, so that it sees every change."""
 
-    def __init__(self, client: Client, informers: CoreInformers, *, trusts_users: bool = False) -> None:
-        self._observer = Observer(informers, trusts_users=trusts_users)
-        self._client, self._informers = client, informers
+    def __init__(
+        self,
+        client: Client,
+        informers: CoreInformers,
+        endpoints: Informer[EndpointRecordSet] | None,
+        reverts: Channel[tuple[ObjectKey, Revert]],
+        *,
+        trusts_users: bool = False,
+    ) -> None:
+        self._authors = Authors(trusts_users)
+        self._observer = Observer(informers, self._authors, self._name_source)
+        self._client, self._informers, self._endpoints, self._reverts = client, informers, endpoints, reverts
+        self._deleted_sources: FIFOCache[ObjectKey, str] = FIFOCache(MAX_DELETED_SOURCES)
+        """The records of a source outlast its EndpointRecordSet by some seconds."""
         self._zones: defaultdict[ObjectKey, ZoneState] = defaultdict(ZoneState)
         self._controller = Controller(
             "history",
@@ -85,11 +107,15 @@ class HistoryRecorder:
     async def run(self) -> None:
         """Record changes until cancelled, and then try to store the remaining ones."""
         informers = self._informers
-        subscriptions = (
+        subscriptions = [
             informers.zones.subscribe(self._observe_zone),
+            informers.zone_classes.subscribe(self._observe_class, reads_status=False),
             informers.record_sets.subscribe(self._observe_record_set, reads_status=False),
             informers.zone_units.subscribe(self._observe_unit, reads_status=False),
-        )
+            self._reverts.subscribe(self._observe_revert),
+        ]
+        if self._endpoints is not None:
+            subscriptions.append(self._endpoints.subscribe(self._observe_endpoint, reads_status=False))
         self._is_recording = True
         try:
             await self._controller.run()
@@ -103,8 +129,43 @@ class HistoryRecorder:
 
     def _observe_zone(self, change: Change[Zone]) -> None:
         if change.old and (change.new is None or change.new.meta.uid != change.old.meta.uid):
-            self._zones[change.key].pending.clear()
+            state = self._zones[change.key]
+            state.pending.clear()
+            state.settings = state.first_settings = None
             self._controller.enqueue(change.key)
+        if change.new and (
+            change.old is None or change.old.spec != change.new.spec or change.old.meta.uid != change.new.meta.uid
+        ):
+            self._observe_settings(change.new)
+
+    def _observe_class(self, change: Change[ZoneClass]) -> None:
+        if self._is_recording and change.new and (change.old is None or change.old.spec != change.new.spec):
+            for zone in self._informers.zones.by_index(CLASS_INDEX, change.key):
+                self._observe_settings(zone)
+
+    def _observe_settings(self, zone: Zone) -> None:
+        state, zone_class = self._zones[zone.key], self._informers.zone_classes.get(class_key_of(zone))
+        old, new = state.settings, read_settings(zone, zone_class, state.settings or {})
+        state.settings = new
+        if old is None:
+            state.first_settings = new
+        elif old != new:
+            for edit in describe_edits(self._authors, old, new, zone, zone_class):
+                state.add_settings(edit)
+            self._controller.enqueue(zone.key)
+
+    def _observe_revert(self, event: tuple[ObjectKey, Revert]) -> None:
+        zone, revert = event
+        self._zones[zone].add_revert(revert, QUIET_S)
+        self._controller.queue.add_after(zone, QUIET_S)
+
+    def _observe_endpoint(self, change: Change[EndpointRecordSet]) -> None:
+        if change.old and change.new is None:
+            self._deleted_sources[change.key] = _format_source(change.old.meta)
+
+    def _name_source(self, endpoint: ObjectKey) -> str | None:
+        found = self._endpoints.get(endpoint) if self._endpoints is not None else None
+        return _format_source(found.meta) if found else self._deleted_sources.get(endpoint)
 
     def _observe_record_set(self, change: Change[RecordSet]) -> None:
         if not self._is_recording:
@@ -117,11 +178,11 @@ class HistoryRecorder:
         is_published = item is not None and not item.deletion_requested and not item.is_held_deletion
         if observation := self._observer.describe_unpublished(change, is_published=is_published):
             self._add(zone, [observation])
-            if observation.action:  # No checksum tells a reader to wait for this change, so it must be stored soon.
+            if observation.stamp:  # No checksum tells a reader to wait for this change, so it must be stored soon.
                 self._zones[zone].paused_until = 0.0
 
     def _add(self, zone: ObjectKey, observations: Sequence[Observation]) -> None:
-        self._zones[zone].add(observations, QUIET_S, trusts_users=self._observer.trusts_users)
+        self._zones[zone].add(observations, QUIET_S, trusts_users=self._authors.trusts_users)
         self._controller.queue.add_after(zone, QUIET_S)
 
     def _observe_unit(self, change: Change[ZoneUnit]) -> None:
@@ -172,13 +233,14 @@ class HistoryRecorder:
     ) -> tuple[list[Batch], str] | None:
         """Store the pending batches, and return them with the new resourceVersion. Return None if they do not fit."""
         assert recent.spec is not None, "a continuous history exists"
-        batches = state.close_batches(recent.spec.time)
-        if not batches:
-            return batches, recent.version
-        spec = await asyncio.to_thread(recent.spec.extend_recent, *_to_revisions(recent.spec, batches))
+        batches, settings = state.close_batches(recent.spec.time), state.settings
+        spec: ZoneHistorySpec | None = recent.spec
+        if batches:
+            spec = await asyncio.to_thread(recent.spec.extend_recent, *_to_revisions(recent.spec, batches))
         if spec is None:
             return None
-        return batches, await self._write(zone, recent, spec)
+        spec = _with_settings(spec, settings)
+        return batches, recent.version if spec is recent.spec else await self._write(zone, recent, spec)
 
     async def _rewrite(
         self, zone: ObjectMeta, recent: _Stored, state: ZoneState, *, is_continuous: bool
@@ -187,11 +249,13 @@ class HistoryRecorder:
         archive = await self._read(zone, archive_name(zone.name))
         stored = await asyncio.to_thread(recent.spec.with_archive, archive.spec) if recent.spec else None
         spec = stored or ZoneHistorySpec()
-        batches = state.close_batches(spec.time)
+        self._recover_settings(zone.key, spec, state)
+        batches, settings = state.close_batches(spec.time), state.settings
         if not is_continuous:
             spec = await self._close_gap(stored, state, batches)
         if batches:
             spec = await asyncio.to_thread(spec.extend, *_to_revisions(spec, batches), self._is_deleted)
+        spec = _with_settings(spec, settings)
 
         # After an interrupted write, the archive is ahead, and new revisions must not reuse its numbers.
         if recent.spec is not None and spec is stored and spec.revision == recent.spec.revision:
@@ -201,6 +265,16 @@ class HistoryRecorder:
             state.paused_until = system.monotonic() + ARCHIVE_PAUSE_S
             spec = spec.without_log()
         return batches, await self._write(zone, recent, spec)
+
+    def _recover_settings(self, key: ObjectKey, stored: ZoneHistorySpec, state: ZoneState) -> None:
+        """Add the edits that were made while no manager was running."""
+        old, new, zone = stored.read_settings(), state.first_settings, self._informers.zones.get(key)
+        state.first_settings = None
+        if old is not None and new is not None and zone is not None:
+            for edit in describe_edits(
+                self._authors, old, new, zone, self._informers.zone_classes.get(class_key_of(zone))
+            ):
+                state.add_settings(edit)
 
     def _is_terminating(self, namespace: str) -> bool:
         meta = self._informers.namespaces.get(ObjectKey("", namespace))
@@ -213,7 +287,7 @@ class HistoryRecorder:
         state = self._zones[key]
         state.pending = []
         state.stored_version = None
-        if not state.items:
+        if not state.items and self._informers.zones.get(key) is None:
             del self._zones[key]
 
     async def _read(self, zone: ObjectMeta, name: str) -> _Stored:
@@ -273,12 +347,22 @@ class HistoryRecorder:
         if missing in sums:
             found += [describe(key, None) for key in others[: sums.index(missing)]]
         recovered = ZoneState()
-        recovered.add(found, math.inf, trusts_users=self._observer.trusts_users)
+        recovered.add(found, math.inf, trusts_users=self._authors.trusts_users)
         revisions = [each.as_revision(number) for number, each in enumerate(recovered.pending, spec.revision + 1)]
         if not revisions or recovered.overflows:
             changes = tuple(each.change for each in found)
             revisions = [Revision(number=spec.revision + 1, time=when, changes=changes)]
         return [each.model_copy(update={"time": when, "incomplete": missing not in sums}) for each in revisions]
+
+
+def _format_source(endpoint: ObjectMeta) -> str:
+    return format_source(endpoint.key, endpoint.labels, endpoint.annotations)
+
+
+def _with_settings(spec: ZoneHistorySpec, settings: Settings | None) -> ZoneHistorySpec:
+    """Return `spec` itself if it has these settings already."""
+    text = encode_canonical(settings).decode() if settings is not None else spec.settings
+    return spec if text == spec.settings else spec.model_copy(update={"settings": text})
 
 
 def _changes_of(batches: Iterable[Batch]) -> list[RecordChange]:

@@ -6,8 +6,8 @@ show, such as a new comment or the deletion of a disabled RecordSet, is seen onl
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
 
@@ -17,7 +17,7 @@ from controllers.api.action import DELETION, NOTES, Stamp, notes_in, read_stamp
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import Derivation, find_derivation
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
-from controllers.api.group import CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, FALLBACK_ANNOTATION
+from controllers.api.group import DELETED_BY_ANNOTATION, FALLBACK_ANNOTATION
 from controllers.api.proxy import ProxyReason, is_proxied, leaves_proxy_open
 from controllers.api.record_set import RecordSet, accepted_reason, proxy_decision_of
 from controllers.api.traits import traits_of
@@ -31,6 +31,7 @@ from controllers.api.zone_history import (
 )
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.declaration.eviction import is_claim_evicted
+from controllers.core.history.authors import MAX_AUTHOR_CHARS, Authors, find_manager, find_stamp
 from controllers.core.history.pending import Observation
 from controllers.core.state.inputs import CoreInformers, zone_key_of
 from lib.base import system
@@ -38,9 +39,7 @@ from lib.kube.informer import Change
 from lib.kube.objects import ObjectKey, ObjectMeta
 
 MAX_SUPERSEDED: Final = 256
-MAX_AUTHOR_CHARS: Final = 200
 _EVICTION: Final = "eviction"
-_USER_PREFIXES: Final = ("token:", "sso:")
 _REFUSALS: Final = (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
 
 
@@ -83,15 +82,19 @@ class _Write:
 
     author: str
     is_requested: bool
-    action: str | None
+    stamp: Stamp | None
 
 
 class Observer:
-    """Set `trusts_users` only if the API server writes CHANGED_BY_ANNOTATION. In a cluster, any tenant can."""
+    """`name_source` returns the object behind an EndpointRecordSet, as in `Ingress shop/web`, or None if it is unknown."""
 
-    def __init__(self, informers: CoreInformers, *, trusts_users: bool) -> None:
-        self._informers, self.trusts_users = informers, trusts_users
+    def __init__(
+        self, informers: CoreInformers, authors: Authors, name_source: Callable[[ObjectKey], str | None]
+    ) -> None:
+        self._informers, self._authors, self._name_source = informers, authors, name_source
         self._superseded: FIFOCache[tuple[ObjectKey, int], ObjectMeta] = FIFOCache(MAX_SUPERSEDED)
+        self._skipped: FIFOCache[tuple[str, int], Content] = FIFOCache(MAX_SUPERSEDED)
+        """By UID and generation, the content that was edited again before the core controller had judged it."""
         self._written_at: dict[ObjectKey, float] = {}
 
     def remember(self, change: Change[RecordSet]) -> None:
@@ -102,6 +105,8 @@ class Observer:
             known = self._superseded.get((change.key, old.meta.generation))
             if known is None or known.uid != old.meta.uid:  # The first metadata of a generation has its author.
                 self._superseded[change.key, old.meta.generation] = old.meta
+        if old and is_new_generation and not old.spec.disabled and _judged_generation(old) < old.meta.generation:
+            self._skipped[old.meta.uid, old.meta.generation] = _content(old)
         if new is None:
             self._written_at.pop(change.key, None)
         elif is_new_generation and _is_manual(new):
@@ -119,11 +124,40 @@ class Observer:
             old, new = content_of(earlier), content_of(after.get(key))
             if earlier is None or old is None:
                 if new is not None:
-                    yield self.describe(key, old, new, item)
+                    yield from self._describe_edits(item, earlier.observed_generation if earlier else 0, None, new)
             elif old != new or earlier.adoption != item.adoption:
-                adopts = bool(new and item.adoption) and published.is_refused(key)
-                if old != new or adopts:
-                    yield self.describe(key, old, new, item, was_proxied=published.find_proxy(earlier), adopts=adopts)
+                adopts, was_proxied = (
+                    bool(new and item.adoption) and published.is_refused(key),
+                    published.find_proxy(earlier),
+                )
+                if new is None or adopts:
+                    yield self.describe(key, old, new, item, was_proxied=was_proxied, adopts=adopts)
+                elif _has_new_minimum_ttl(earlier, item):
+                    yield _update(self.describe(key, old, new, item), author="", user=None, incidental=True)
+                elif old != new:
+                    yield from self._describe_edits(item, earlier.observed_generation, old, new, was_proxied)
+
+    def _describe_edits(
+        self, item: UnitRecordSet, since: int, old: Content | None, new: Content, was_proxied: bool | None = None
+    ) -> Iterator[Observation]:
+        """Yield a change for each edit after the generation `since`.
+
+        If `alice` and `bob` each add an address within a moment, the ZoneUnit gets both at once. As one change of
+        `bob`, its undo would remove the address of `alice` too.
+        """
+        claim, is_combined = self._informers.record_sets.get(item.key), False
+        if claim is not None and _is_manual(claim):
+            for generation in range(since + 1, item.observed_generation)[-MAX_SUPERSEDED:]:
+                content = self._skipped.pop((claim.meta.uid, generation), None)
+                if content is None:
+                    is_combined |= generation > _judged_generation(claim)
+                elif content not in (old, new):
+                    step = item.model_copy(update={"observed_generation": generation})
+                    described = self.describe(item.key, old, content, step, was_proxied=was_proxied)
+                    yield _update(described, combined=is_combined or None)
+                    old, is_combined = content, False
+        described = self.describe(item.key, old, new, item, was_proxied=was_proxied)
+        yield _update(described, combined=True) if is_combined else described
 
     def describe(
         self,
@@ -140,20 +174,22 @@ class Observer:
         meta = self._find_metadata(key, claim, generation, is_removal=not new)
         is_local = claim is None or zone_key_of(claim).namespace == key.namespace
         derivation = find_derivation(meta.labels, (new or old or {})["type"], is_local=is_local)
-        source = _find_source(meta, derivation)
+        source = self._find_source(meta, derivation)
         is_disabled = new is None and _is_disabled(claim)
         if new is None:
             write = self._trace_removal(claim, meta, source, is_disabled=is_disabled)
         else:
             write = self._trace_edit(claim, meta, generation, old or {}, new, derivation)
-        author = write.author
-        is_incidental = not source and author != _EVICTION and _is_switch_of_fallback(claim, old, new)
+        forced = source if write.stamp and DYNAMIC_LABEL in meta.labels else None
+        source = None if forced else source
+        is_incidental = not source and write.author != _EVICTION and _is_switch_of_fallback(claim, old, new)
         change = RecordChange(
             namespace=key.namespace,
             record_set=key.name,
-            author=self._check_author(author),
-            user=self._find_user(meta) if write.is_requested else None,
-            source=source and source[:MAX_AUTHOR_CHARS],
+            author=self._authors.check(write.author),
+            user=self._authors.find_user(meta) if write.is_requested else None,
+            source=source,
+            forced=forced,
             tenant=item.tenant_namespace if item else None,
             old=old,
             new=new,
@@ -165,14 +201,14 @@ class Observer:
             before=_declare(meta, has_labels=is_local) if not (source or new or is_disabled) and meta.uid else None,
             after=_declare(meta) if not (source or old) else None,
         )
-        return Observation(change, self._written_at.pop(key, system.monotonic()), write.action)
+        return Observation(change, self._written_at.pop(key, system.monotonic()), write.stamp)
 
     def describe_unpublished(self, change: Change[RecordSet], *, is_published: bool) -> Observation | None:
         """Describe a write of a RecordSet by what DNS will not show of it, or return None if DNS shows all of it."""
         old = change.old if change.old and not change.old.deleting else None
         new = change.new if change.new and not change.new.deleting else None
         claim, latest = new or old, change.new or change.old
-        if claim is None or latest is None or not _is_manual(claim):
+        if claim is None or latest is None or not (_is_manual(claim) or DYNAMIC_LABEL in claim.meta.labels):
             return None
         is_local = zone_key_of(claim).namespace == claim.meta.namespace
         is_edited = old is None or new is None or old.meta.generation != new.meta.generation
@@ -186,18 +222,22 @@ class Observer:
 
         before = _declare(old.meta, has_labels=new is None, hidden=old if has_content else None) if old else None
         after = _declare(new.meta, hidden=new if has_content and is_hidden else None) if new else None
-        author, action = _trace_unpublished(old, new, latest, is_edited=is_edited)
+        author, stamp = _trace_unpublished(old, new, latest, is_edited=is_edited)
+        forced = self._find_source(claim.meta, None)
+        if forced and not stamp:
+            return None
         described = RecordChange(
             namespace=claim.meta.namespace,
             record_set=claim.meta.name,
-            author=self._check_author(author),
-            user=self._find_user(latest.meta) if change.new else None,
+            author=self._authors.check(author),
+            user=self._authors.find_user(latest.meta) if change.new else None,
+            forced=forced,
             subject={"name": claim.spec.name, "type": str(claim.spec.type)},
             proxied=(has_content and _has_chosen_proxy(old)) or None,
             before=before,
             after=after,
         )
-        return Observation(described, system.monotonic(), action)
+        return Observation(described, system.monotonic(), stamp)
 
     def _trace_removal(
         self, claim: RecordSet | None, meta: ObjectMeta, source: str | None, *, is_disabled: bool
@@ -209,8 +249,11 @@ class Observer:
         else:
             author = meta.annotations.get(DELETED_BY_ANNOTATION, source or "")
         is_requested = is_disabled or meta.deleting
-        stamp = _find_stamp(meta, str(meta.generation) if is_disabled else DELETION)
-        return _Write(author, is_requested, stamp.action if stamp and (is_requested or claim is None) else None)
+        stamp = find_stamp(meta, str(meta.generation) if is_disabled else DELETION)
+        stamp = stamp if is_requested or claim is None else None
+        return _Write(
+            stamp.client if stamp and (not author or DYNAMIC_LABEL in meta.labels) else author, is_requested, stamp
+        )
 
     def _trace_edit(
         self,
@@ -225,15 +268,15 @@ class Observer:
         is_requested = meta.generation == generation or (
             claim is not None and meta is claim.meta and _content(claim) == new
         )
-        source = _find_source(meta, derivation)
-        stamp = _find_stamp(meta, str(meta.generation)) if is_requested or claim is None else None
-        if stamp and stamp.action and not source:
+        source = self._find_source(meta, derivation)
+        stamp = find_stamp(meta, str(meta.generation)) if is_requested or claim is None else None
+        if stamp and (not source or DYNAMIC_LABEL in meta.labels):
             author = stamp.client
-        elif self.trusts_users and not is_requested:
+        elif self._authors.trusts_users and not is_requested:
             author = ""  # The metadata describes another edit, which may be another user's.
         else:
             author = _find_editor(meta, old, new) if derivation is None else source or ""
-        return _Write(author, is_requested, stamp.action if stamp else None)
+        return _Write(author, is_requested, stamp)
 
     def _find_metadata(
         self, key: ObjectKey, claim: RecordSet | None, generation: int, *, is_removal: bool
@@ -246,44 +289,44 @@ class Observer:
             return superseded or ObjectMeta(key.name)
         return superseded if superseded and superseded.uid == claim.meta.uid else claim.meta
 
-    def _find_user(self, meta: ObjectMeta) -> str | None:
-        """Return the authenticated user who last wrote a RecordSet."""
-        user = meta.annotations.get(CHANGED_BY_ANNOTATION) if self.trusts_users else None
-        return user and user[:MAX_AUTHOR_CHARS]
-
-    def _check_author(self, author: str) -> str:
-        """Return a name that a client has chosen, unless it could be taken for an authenticated one.
-
-        A user can leave any field manager on a RecordSet, under which a later change by the owner may appear.
-        """
-        could_be_user = ":" in author or not author.isascii()
-        resembles_user = could_be_user if self.trusts_users else author.startswith(_USER_PREFIXES)
-        return "" if resembles_user else author[:MAX_AUTHOR_CHARS]
+    def _find_source(self, meta: ObjectMeta, derivation: Derivation | None) -> str | None:
+        endpoint = source_endpoint(meta.labels, meta.annotations) if OWNER_NAME_LABEL in meta.labels else None
+        source = (endpoint and self._name_source(endpoint)) or _find_source(meta, derivation)
+        return source and source[:MAX_AUTHOR_CHARS]
 
     def _is_evicted(self, claim: RecordSet) -> bool:
         zone = self._informers.zones.get(zone_key_of(claim))
         return zone is not None and is_claim_evicted(claim, zone, self._informers.directory.included_zone(zone))
 
 
-def _find_stamp(meta: ObjectMeta, write: str) -> Stamp | None:
-    """Return the stamp of an action, unless it was left by another write than `write`."""
-    stamp = read_stamp(meta.annotations)
-    return stamp if stamp and stamp.write == write else None
+def _update(observation: Observation, **fields: object) -> Observation:
+    return replace(observation, change=observation.change.model_copy(update=fields))
+
+
+def _judged_generation(claim: RecordSet) -> int:
+    accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
+    return (accepted.observed_generation or 0) if accepted else 0
+
+
+def _has_new_minimum_ttl(earlier: UnitRecordSet, item: UnitRecordSet) -> bool:
+    """Return whether an item's TTL has followed an edit of the ZoneClass, while its RecordSet is unchanged."""
+    is_unedited = earlier.observed_generation == item.observed_generation
+    return is_unedited and earlier.ttl != item.ttl and bool(earlier.declared_ttl or item.declared_ttl)
 
 
 def _trace_unpublished(
     old: RecordSet | None, new: RecordSet | None, latest: RecordSet, *, is_edited: bool
-) -> tuple[str, str | None]:
-    """Return the author and the action of a write that only the RecordSet shows. `new` is None after a deletion."""
+) -> tuple[str, Stamp | None]:
+    """Return the author and the stamp of a write that only the RecordSet shows. `new` is None after a deletion."""
     if new is None:
-        stamp = _find_stamp(latest.meta, DELETION)
-        return (latest.meta.annotations.get(DELETED_BY_ANNOTATION, ""), stamp.action) if stamp else ("", None)
+        stamp = find_stamp(latest.meta, DELETION)
+        return (latest.meta.annotations.get(DELETED_BY_ANNOTATION, ""), stamp) if stamp else ("", None)
     if is_edited:
-        stamp = _find_stamp(latest.meta, str(new.meta.generation))
-        return (stamp.client, stamp.action) if stamp else (_find_editor(new.meta, {}, new.spec.dump()), None)
-    stamp = _find_stamp(latest.meta, NOTES)
+        stamp = find_stamp(latest.meta, str(new.meta.generation))
+        return (stamp.client, stamp) if stamp else (_find_editor(new.meta, {}, new.spec.dump()), None)
+    stamp = find_stamp(latest.meta, NOTES)
     is_fresh = old is None or stamp != read_stamp(old.meta.annotations)
-    return (stamp.client, stamp.action) if stamp and is_fresh else ("", None)
+    return (stamp.client, stamp) if stamp and is_fresh else ("", None)
 
 
 def _notes(claim: RecordSet) -> dict[str, str]:
@@ -331,9 +374,7 @@ def _has_chosen_proxy(claim: RecordSet | None) -> bool:
 
 
 def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:
-    """Return a field manager that owns one of the changed fields, or "". Clients choose this name themselves."""
-    changed = {name for name in new if old.get(name) != new[name]}
-    return next((name for name, fields in meta.spec_managers if not changed.isdisjoint(fields)), "")
+    return find_manager(meta, {name for name in new if old.get(name) != new[name]})
 
 
 def _find_source(meta: ObjectMeta, derivation: Derivation | None) -> str | None:

@@ -12,13 +12,16 @@ from datetime import datetime, timedelta
 from itertools import islice
 from typing import Any, Final
 
+from controllers.api.action import Stamp
 from controllers.api.zone_history import (
     BURST_GAP_S,
     MAX_PENDING_CHANGES,
     MAX_REVISIONS,
     RecordChange,
+    Revert,
     Revision,
 )
+from controllers.api.zone_settings import SettingChange, Settings
 from controllers.api.zone_unit import UnitRecordSet
 from lib.base import system
 from lib.base.timestamp import format_micro_time, utc_now
@@ -33,11 +36,19 @@ _Slot = tuple[ObjectKey, bool]
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """A change, the monotonic time at which its RecordSet was written, and the ID of its action if the client gave one."""
+    """A change, the monotonic time at which its RecordSet was written, and the stamp of its action if it has one."""
 
     change: RecordChange
     written_at: float
-    action: str | None = None
+    stamp: Stamp | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class SettingsEdit:
+    """One write of a Zone or a ZoneClass."""
+
+    changes: Sequence[SettingChange]
+    stamp: Stamp | None
 
 
 @dataclass(slots=True, eq=False)
@@ -49,13 +60,22 @@ class Batch:
     action: str | None
     user: str | None
     continues: bool
+    message: str | None = None
     closes_at: float = 0.0
     changes: dict[_Slot, RecordChange] = field(default_factory=dict)
+    settings: Sequence[SettingChange] = ()
+    reverts: list[Revert] = field(default_factory=list)
 
     def as_revision(self, number: int) -> Revision:
-        changes = tuple(self.changes.values())
         return Revision(
-            number=number, time=self.time, changes=changes, action=self.action, continues=self.continues or None
+            number=number,
+            time=self.time,
+            changes=tuple(self.changes.values()),
+            action=self.action,
+            continues=self.continues or None,
+            message=self.message,
+            settings=tuple(self.settings) or None,
+            reverts=tuple(self.reverts) or None,
         )
 
 
@@ -71,6 +91,8 @@ class ZoneState:
     """The current ZoneUnit items of a zone, and the changes that are not stored yet.
 
     Attributes:
+        settings: The current settings, or None before the Zone has been seen.
+        first_settings: The settings when this manager first saw the Zone, until the stored ones are compared with them.
         stored_version: The ZoneHistory's resourceVersion, if it is known to end where `pending` begins.
         overflows: The number of batches that were dropped from `pending` to bound its size.
         paused_until: The monotonic time before which nothing is written, except at shutdown.
@@ -78,6 +100,8 @@ class ZoneState:
 
     items: dict[ObjectKey, UnitRecordSet] = field(default_factory=dict)
     pending: list[Batch] = field(default_factory=list)
+    settings: Settings | None = None
+    first_settings: Settings | None = None
     stored_version: str | None = None
     overflows: int = 0
     paused_until: float = 0.0
@@ -103,14 +127,32 @@ class ZoneState:
 
     def add(self, observations: Iterable[Observation], quiet_s: float, *, trusts_users: bool) -> None:
         """Add changes to the batches of their actions. A batch stays open until it has had no change for `quiet_s`."""
-        now, pending = system.monotonic(), self.pending
+        now = system.monotonic()
         for each in sorted(observations, key=lambda each: each.written_at):
-            change = each.change
-            is_manual = not (change.source or change.incidental)
-            action = (each.action or self._join_burst(each, trusts_users=trusts_users)) if is_manual else None
-            batch = self._find_batch(change, action, now) or self._open_batch(action, change.user, now)
+            change, action = each.change, None
+            stamp = None if change.source or change.incidental else each.stamp
+            if not (change.source or change.incidental):
+                action = stamp.action if stamp else self._join_burst(each, trusts_users=trusts_users)
+            batch = self._find_batch(change, action, now) or self._open_batch(action, change.user, stamp)
             batch.changes[change.key, change.is_published] = change
             batch.closes_at = now + quiet_s
+        self._limit()
+
+    def add_settings(self, edit: SettingsEdit) -> None:
+        """Add an edit as a revision of its own. Without a stamp, it is an action of its own too."""
+        action = edit.stamp.action if edit.stamp else self._next_time()
+        self._open_batch(action, edit.changes[0].user, edit.stamp).settings = edit.changes
+        self._limit()
+
+    def add_revert(self, revert: Revert, quiet_s: float) -> None:
+        now = system.monotonic()
+        if not (self.pending and self.pending[-1].reverts and now < self.pending[-1].closes_at):
+            self._open_batch(None, None, None).closes_at = now + quiet_s
+        self.pending[-1].reverts.append(revert)
+        self._limit()
+
+    def _limit(self) -> None:
+        pending = self.pending
         while len(pending) > MAX_REVISIONS or sum(len(each.changes) for each in pending) > MAX_PENDING_CHANGES:
             del pending[0]
             self.overflows += 1
@@ -134,7 +176,7 @@ class ZoneState:
     def _find_batch(self, change: RecordChange, action: str | None, now: float) -> Batch | None:
         """Return the open batch of an action, unless a change there would precede an earlier one to the same RecordSet."""
         for batch in islice(reversed(self.pending), _REMEMBERED_ACTIONS):
-            if (change.key, change.is_published) in batch.changes:
+            if (change.key, change.is_published) in batch.changes or batch.settings or batch.reverts:
                 return None
             if batch.action == action and (action is None or batch.user == change.user):
                 return batch if now < batch.closes_at else None
@@ -142,8 +184,9 @@ class ZoneState:
                 return None
         return None
 
-    def _open_batch(self, action: str | None, user: str | None, now: float) -> Batch:
-        self.pending.append(Batch(self._next_time(), now, action, user, continues=action in self._actions))
+    def _open_batch(self, action: str | None, user: str | None, stamp: Stamp | None) -> Batch:
+        continues, message = action in self._actions, stamp.message if stamp else None
+        self.pending.append(Batch(self._next_time(), system.monotonic(), action, user, continues, message))
         if action is not None:
             self._actions[action] = None
             _forget_oldest(self._actions)

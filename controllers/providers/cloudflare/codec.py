@@ -23,7 +23,7 @@ from lib.zonemodel.name import to_wire
 from lib.zonemodel.records import CORE_TYPES, RecordBodies, RecordType, encode_bodies, record_values
 from lib.zonemodel.records.caa import encode_caa
 from lib.zonemodel.records.mx import MXRecord, encode_mx
-from lib.zonemodel.records.rdata import canonical_rdata, join_fields, load_rdata, split_fields
+from lib.zonemodel.records.rdata import canonical_rdata, format_rdata, join_fields, load_rdata, split_fields
 from lib.zonemodel.records.txt import encode_text, join_strings, list_strings
 from ownership.member import Member
 
@@ -150,6 +150,12 @@ class CloudflareRecord:
     is_read_only: bool = False
     settings: tuple[str, ...] = ()
     txt_rdatas: tuple[bytes, ...] = ()
+
+    @property
+    def lines(self) -> list[str]:
+        ttl, mark = "auto" if self.ttl_s == 1 else self.ttl_s, " (proxied)" if self.proxied else ""
+        rdatas = (self.txt_rdatas or self.values)[:1]
+        return [f"{ttl} {format_rdata(RecordType(self.type).code, each)}{mark}" for each in rdatas]
 
 
 def parse_record(raw: object) -> CloudflareRecord:

@@ -332,6 +332,12 @@ class Route53Record:
         return self.raw.get("TTL")
 
     @property
+    def lines(self) -> list[str]:
+        if (target := self.raw.get("AliasTarget")) is not None:
+            return [f"- alias {target['DNSName']}"]
+        return [f"{self.ttl_s} {each['Value']}" for each in self.raw.get("ResourceRecords", ())]
+
+    @property
     def routing_id(self) -> str | None:
         """Set if a routing policy or traffic policy controls the record set."""
         return self.raw.get("SetIdentifier") or self.raw.get("TrafficPolicyInstanceId")

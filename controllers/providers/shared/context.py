@@ -9,6 +9,7 @@ from typing import Final
 
 from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_history import Revert
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion_queue import ZoneClassConverter
 from controllers.providers.shared.api import ProviderBinding, identity_key
@@ -87,6 +88,8 @@ class ControllerContext:
 
     The argument names the object as the TXT registry of external-dns does, for example `ingress/shop/web`.
     """
+    reverts: Channel[tuple[ObjectKey, Revert]] = field(default_factory=Channel)
+    """Tells the history of a Zone that an edit at the provider was overwritten."""
 
     def provider(self) -> Provider | None:
         """Return the bound Provider, or None if it does not exist."""

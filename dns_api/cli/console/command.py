@@ -63,6 +63,7 @@ _ZONE: Final = "/zones/{namespace:[a-z0-9-]+}/{zone:[a-z0-9][a-z0-9.-]*}"
 VIEWS: Final[dict[str, View]] = {
     "/": pages.zones,
     "/doctor": diagnostics.diagnostics,
+    "/history": history.all_actions,
     "/keys": keys.all_keys,
     "/progress": progress.progress,
     "/search": search.search,
@@ -70,6 +71,7 @@ VIEWS: Final[dict[str, View]] = {
     "/tokens": tokens.tokens,
     "/trace": trace.trace,
     "/traffic": charts.traffic,
+    "/undo": history.undo_everywhere,
     "/zones/new": changes.create_zone,
     _ZONE: table.records,
     f"{_ZONE}/approve": approvals.approve,

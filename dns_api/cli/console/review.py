@@ -178,15 +178,11 @@ def _capitalize(text: str) -> str:
 
 
 def _list_undo_links(result: Result) -> list[Link]:
-    """Return an Undo link for each changed zone whose history the user can read, which takes access to the Zone."""
-    zones = [each for each in result.undoable if each.is_readable]
-    return [
-        Link(
-            "Undo" if len(result.undoable) == 1 else f"Undo in {each.domain}",
-            f"{zone_path(each)}/undo?action={result.action}",
-        )
-        for each in zones
-    ]
+    """Return an Undo link if the user can read the history of a changed zone, which takes access to the Zone."""
+    if not any(each.is_readable for each in result.undoable):
+        return []
+    zone, *others = result.undoable
+    return [Link("Undo", f"{'' if others else zone_path(zone)}/undo?action={result.action}")]
 
 
 def _warnings_in(notices: Sequence[Notice]) -> list[str]:

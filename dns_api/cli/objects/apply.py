@@ -13,11 +13,13 @@ import typer
 from dns_api.cli.connection import ConnectionFlags, run_for_result
 from dns_api.cli.flags import OutputFormat, OutputFormatOption
 from dns_api.cli.result import STRUCTURED, finish, reserve_stdout, writes
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.manifests import ApplyOptions, Write, apply_documents
 from dns_api.operations.change.result import Deed, Result, Status, Verb, done, reject_part
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
+from dns_api.operations.read.manifests import zone_ref_key
 from lib.base.paths import is_dir
 from lib.base.text import pluralize
 from lib.kube.client import Client
@@ -104,8 +106,13 @@ async def _apply(
                     deeds.append(Deed(Verb.SAVE if outcome.write.old else Verb.CREATE, outcome.display_name))
     warnings = await _print_warnings(client, settings.namespace, writes, notices)
     result = replace(done(deeds, is_dry_run=settings.dry_run, follows_later=True), warnings=warnings)
-    if has_rows:
+    record_sets = [each.manifest for each in writes if each.ref.kind == "RecordSet"]
+    spans_zones = len(set(map(zone_ref_key, record_sets))) > 1
+    if has_rows or spans_zones:
         result = await with_record_rows(result, client, settings.namespace, writes)
+    if record_sets and not settings.dry_run:
+        zones = {each.zone.key: each.zone for each in result.records}
+        result = replace(result, action=current_action().id, undoable=list(zones.values()))
     if not rejected:
         return result
     error = CommandError(f"{len(rejected):,} of {pluralize(len(documents) + len(unread), 'manifest')} rejected")
@@ -114,7 +121,7 @@ async def _apply(
 
 
 async def with_record_rows(result: Result, client: Client, namespace: str, writes: list[Write]) -> Result:
-    """Add the RecordSets among `writes` to a result. That takes more requests, so it is only for -o."""
+    """Add the RecordSets among `writes` to a result. That takes more requests, so it is done only if they are needed."""
     # These modules are slow to import.
     from dns_api.operations.change.record_edit import PLANNED
     from dns_api.operations.change.writes import list_record_edits

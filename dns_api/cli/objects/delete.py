@@ -168,6 +168,8 @@ async def _delete(
 
     deeds = [Deed(Verb.DELETE, str(each)) for each in accepted]
     result = done(deeds, is_dry_run=request.dry_run, follows_later=not request.wait or unfinished is not None)
+    if not request.dry_run:
+        result = deletion.with_action(result)
     if unfinished:
         leftovers = [CommandError(f"{each} is not deleted") for each in skipped]
         result = replace(result, error=unfinished, leftovers=leftovers)
@@ -199,14 +201,16 @@ async def _wait_for_stage(
 
 
 async def _confirm_mass_deletion(deletion: Deletion, request: DeleteRequest, confirmed: Collection[str] | None) -> None:
-    """Mark the RecordSets whose deletion the user has confirmed. Raises _MassDeletionError if the user must be asked."""
+    """Mark the RecordSets, and those whose deletion the user has confirmed. Raises _MassDeletionError if the user must be asked."""
     if request.dry_run:
         for sentence in await deletion.describe_mass_deletions():
             warn(sentence)
-    elif request.yes or confirmed is not None:
-        await deletion.confirm(deletion.uids if confirmed is None else confirmed)
-    elif sentences := await deletion.describe_mass_deletions():
+    elif request.yes:
+        await deletion.announce(deletion.uids)
+    elif confirmed is None and (sentences := await deletion.describe_mass_deletions()):
         raise _MassDeletionError(sentences, deletion.uids)
+    else:
+        await deletion.announce(confirmed or ())
 
 
 async def _plan_stages(

@@ -1,178 +1,143 @@
-"""`dns-api zone history`, `undo` and `rollback`."""
+"""`dns-api zone history`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timedelta
+from dataclasses import replace
 from typing import Annotated, Final
 
 import typer
 
-from controllers.api.zone_history import RecordChange
-from dns_api.cli.change import ask_always, run_change
-from dns_api.cli.flags import OutputFormat, parse_duration, print_data
-from dns_api.cli.result import writes
-from dns_api.cli.write_flags import CommonFlags, WriteFlags, print_table
-from dns_api.cli.zone.arguments import ZoneArgument
-from dns_api.operations.change.proposal import Proposal
-from dns_api.operations.history.entries import Entry, compare_change, select_entries
-from dns_api.operations.history.reading import History, read_history, read_visible_history
-from dns_api.operations.history.rollback import propose_rollback
-from dns_api.operations.history.undo import propose_latest_undo, propose_undo, propose_undo_of_blocked
-from dns_api.operations.output.errors import CommandError
+from dns_api.cli.flags import OutputFormat, print_data
+from dns_api.cli.write_flags import CommonFlags, print_table
+from dns_api.cli.zone.arguments import ZONE_HELP
+from dns_api.operations.history.entries import Entry, EntryFilter, compare_change, compare_revert, parse_moment
+from dns_api.operations.history.installation import Action, list_actions
+from dns_api.operations.history.reading import read_visible_history
+from dns_api.operations.history.settings import compare_setting
+from dns_api.operations.input.values import InputError, parse_name
+from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.store import get_zone, relative_name
-from lib.base.timestamp import format_micro_time, utc_now
+from dns_api.operations.read.store import get_zone, relative_name, short_name
 from lib.kube.client import Client
-from lib.zonemodel.name import OwnerName, owner_fqdn
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
 
 _MAX_LINES: Final = 8
 """How much of a large action the list shows."""
+_DEFAULT_LIMIT: Final = 20
+_EMPTY: Final = "No changes found."
 
 
 def history_command(
-    zone: ZoneArgument,
+    zone: Annotated[str | None, typer.Argument(metavar="[ZONE]", help=f"{ZONE_HELP} Default: all zones.")] = None,
+    *,
     flags: CommonFlags,
-    name: Annotated[str | None, typer.Option(help="Show only the changes to this name.")] = None,
+    name: Annotated[
+        str | None, typer.Option(help="Show only the changes to this name. Without ZONE, give the full name.")
+    ] = None,
+    since: Annotated[
+        str | None, typer.Option(metavar="AGE|TIME", help="Show only the changes since, such as 7d or 2026-05-01.")
+    ] = None,
+    by: Annotated[
+        str, typer.Option(metavar="NAME", help="Show only the changes of this author, as in column BY.")
+    ] = "",
     hide_automated: Annotated[
         bool, typer.Option("--hide-automated", help="Hide the changes of sources, update keys and DNSSEC signing.")
     ] = False,
-    limit: Annotated[int, typer.Option(min=0, help="Number of entries to show. 0 shows all.")] = 20,
+    limit: Annotated[
+        int | None,
+        typer.Option(min=0, help="Number of entries to show. 0 shows all. Default: 20, or all with --since."),
+    ] = None,
     revision: Annotated[int | None, typer.Option(min=1, metavar="N", help="Show only this entry, in full.")] = None,
 ) -> None:
-    """Show the recent changes to a zone's records, oldest first. One command, click or burst of edits is one entry."""
+    """Show the recent changes to records and settings, oldest first. One command, click or burst of edits is one entry."""
+    if revision and zone is None:
+        raise typer.BadParameter("needs a ZONE, because each zone has its own numbers", param_hint="--revision")
+    try:
+        where = EntryFilter(is_manual=hide_automated, since=parse_moment(since) if since else "", by=by.strip())
+    except InputError as error:
+        raise typer.BadParameter(error.problem, param_hint="--since") from error
+    count = (0 if since else _DEFAULT_LIMIT) if limit is None else limit
 
-    async def show(client: Client, own_namespace: str) -> None:
-        manifest = await get_zone(client, zone, own_namespace)
-        history = await read_visible_history(client, manifest.key)
-        owner = relative_name(name, manifest) if name else None
-        matches = select_entries(history.entries, owner, manual=hide_automated)
-        matches = [each for each in matches if revision in (None, each.number)]
-        shown = matches[-limit:] if limit else matches
+    async def show_all(client: Client, namespace: str) -> None:
+        fqdn = Fqdn(parse_name(name)) if name else None
+        shown = _latest(matches := await list_actions(Reader(client, namespace), where, fqdn, flags.namespace), count)
+        if flags.output is not OutputFormat.TABLE:
+            print_data({"actions": [each.dump() for each in shown]}, flags.output)
+        else:
+            print_table(list(_action_rows(shown)), if_empty=_EMPTY)
+        _note_omitted(shown, matches)
+
+    async def show_zone(client: Client, namespace: str) -> None:
+        found = await get_zone(client, zone or "", namespace)
+        history = await read_visible_history(client, found.key)
+        matches = replace(where, name=relative_name(name, found) if name else None).select(history.entries)
+        shown = _latest(matches := [each for each in matches if revision in (None, each.number)], count)
         if flags.output is not OutputFormat.TABLE:
             revisions = [each.dump() for each in shown]
             print_data({"earliest": history.earliest, "latest": history.latest, "revisions": revisions}, flags.output)
         else:
-            print_table(
-                list(_history_rows(shown, manifest, is_full=revision is not None)), if_empty="No changes found."
-            )
-        if len(shown) < len(matches):
-            typer.echo(f"showing {limit} of {len(matches)} entries; see all with --limit 0", err=True)
-        for namespace, number in sorted(history.dropped.items()):
-            typer.echo(f"note: namespace {namespace}'s changes up to revision {number} are no longer stored", err=True)
+            print_table(list(_entry_rows(shown, found, is_full=revision is not None)), if_empty=_EMPTY)
+        _note_omitted(shown, matches)
+        for each, number in sorted(history.dropped.items()):
+            typer.echo(f"note: namespace {each}'s changes up to revision {number} are no longer stored", err=True)
         if not history.is_current:
             typer.echo("warning: the latest changes are not recorded yet; see `dns-api doctor`", err=True)
 
-    flags.run(show)
+    flags.run(show_all if zone is None else show_zone)
 
 
-def _history_rows(entries: Sequence[Entry], zone: StoredZone, *, is_full: bool) -> Iterator[tuple[str, ...]]:
+def _latest[T](items: Sequence[T], count: int) -> Sequence[T]:
+    return items[-count:] if count else items
+
+
+def _note_omitted(shown: Sequence[object], matches: Sequence[object]) -> None:
+    if len(shown) < len(matches):
+        typer.echo(f"showing {len(shown)} of {len(matches)} entries; see all with --limit 0", err=True)
+
+
+def _entry_rows(entries: Sequence[Entry], zone: StoredZone, *, is_full: bool) -> Iterator[tuple[str, ...]]:
     yield "REVISION", "TIME", "BY", "CHANGE"
     for entry in entries:
-        yield str(entry.number), f"{entry.time[:19]}Z", entry.changed_by, entry.summary
-        listed = entry.changes if is_full else entry.changes[:_MAX_LINES]
-        lines = [line for change in listed for line in _diff(change, zone)]
-        if omitted := len(entry.changes) - len(listed):
-            lines.append(f"... and {omitted:,} more; see them with --revision {entry.number}")
-        if entry.changes and (entry.incomplete or entry.is_trimmed):
-            lines.append("? some changes were not recorded")
-        yield from (("", "", "", line) for line in lines)
+        yield str(entry.number), f"{entry.time[:19]}Z", entry.changed_by, _with_message(entry.summary, entry)
+        yield from (("", "", "", line) for line in _format_details(entry, zone, is_full=is_full))
 
 
-@writes
-def undo_command(
-    zone: ZoneArgument,
-    flags: WriteFlags,
-    revision: Annotated[
-        int | None, typer.Option(min=1, metavar="N", help="Entry of `zone history`. Default: the latest manual action.")
-    ] = None,
-    name: Annotated[str | None, typer.Option(help="Take back only the changes to this name.")] = None,
-    blocked: Annotated[
-        bool, typer.Option("--blocked", help="Take back all edits and deletions that wait for a confirmation.")
-    ] = False,
-) -> None:
-    """Take back one action and keep later edits, after showing a plan.
-
-    The plan warns if a later action has changed the same records. Records that an import has adopted are released,
-    and stay at the provider. The change guard applies.
-    """
-    if blocked and (revision or name):
-        raise typer.BadParameter("cannot be combined with --revision or --name", param_hint="--blocked")
-
-    async def propose(reader: Reader) -> Proposal:
-        found = await _find_zone(reader, zone, flags)
-        if blocked:
-            return await propose_undo_of_blocked(reader, found.key)
-        owner = relative_name(name, found) if name else None
-        if revision is None:
-            return await propose_latest_undo(reader, found.key, owner)
-        return await propose_undo(reader, found.key, revision, owner)
-
-    run_change(flags, propose, ask=ask_always)
-
-
-@writes
-def rollback_command(
-    zone: ZoneArgument,
-    flags: WriteFlags,
-    to: Annotated[
-        str | None,
-        typer.Option(
-            metavar="REVISION|AGE|TIME",
-            help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: before the latest manual action.",
-        ),
-    ] = None,
-) -> None:
-    """Restore a zone's records to an earlier revision, after showing a plan.
-
-    Records that a source or an update key manages are skipped. The change guard applies. If the history lacks
-    changes of a namespace, only the other namespaces are rolled back.
-
-    Exit codes: 0 success; 1 the rollback failed, is incomplete, was not confirmed or is blocked; 2 usage error;
-    3 some records were skipped.
-    """
-    target = None if to is None else _parse_target(to)
-
-    async def propose(reader: Reader) -> Proposal:
-        found = await _find_zone(reader, zone, flags)
-        if target is None:
-            return await propose_latest_undo(reader, found.key)
-        number = (
-            _revision_at(await read_history(reader.client, found.key), target) if isinstance(target, str) else target
+def _action_rows(actions: Sequence[Action]) -> Iterator[tuple[str, ...]]:
+    """The first row of an action is about all of it. The zones follow, each with its own lines."""
+    yield "TIME", "ACTION", "BY", "ZONE", "REVISION", "CHANGE"
+    for action in actions:
+        latest = action.latest
+        head, summary = (
+            (f"{latest.time[:19]}Z", latest.id or "-", latest.changed_by),
+            _with_message(action.summary, latest),
         )
-        return await propose_rollback(reader, found.key, number)
-
-    run_change(flags, propose, ask=ask_always)
-
-
-async def _find_zone(reader: Reader, zone: str, flags: WriteFlags) -> StoredZone:
-    found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
-    flags.require_namespace(found.manifest, f"Zone {found.key}")
-    return found
+        if len(action.parts) > 1:
+            yield *head, f"{len({zone.key for zone, _ in action.parts}):,} zones", "", summary
+        for zone, entry in action.parts:
+            place, lines = (short_name(zone.key), str(entry.number)), _format_details(entry, zone, is_full=False)
+            yield (*head, *place, summary) if len(action.parts) == 1 else ("", "", "", *place, entry.summary)
+            yield from (("", "", "", "", "", line) for line in lines)
 
 
-def _parse_target(text: str) -> int | str:
-    """Return a revision number or a timestamp."""
-    try:
-        if text.isdecimal():
-            return int(text)
-        if "-" in text:  # Times are printed without fractions, so the whole second is included.
-            return format_micro_time(datetime.fromisoformat(text).replace(microsecond=999_999))
-        return format_micro_time(utc_now() - timedelta(seconds=parse_duration(text, "--to")))
-    except (ValueError, OverflowError, typer.BadParameter) as error:
-        message = f"must be a revision, an age such as 30m, or a time such as 2026-05-01T08:00Z, got {text!r}"
-        raise typer.BadParameter(message, param_hint="--to") from error
+def _with_message(summary: str, entry: Entry) -> str:
+    return escape_line(f"{summary} ({entry.message})" if entry.message else summary)
 
 
-def _revision_at(history: History, time: str) -> int:
-    numbers = [each.number for each in history.revisions if each.time <= time]
-    if not numbers:
-        raise CommandError(f"the history begins after {time[:19]}Z; the oldest state is --to {history.earliest}")
-    return numbers[-1]
+def _format_details(entry: Entry, zone: StoredZone, *, is_full: bool) -> list[str]:
+    def fqdn(name: str) -> str:
+        return owner_fqdn(OwnerName(name), zone.domain)
 
-
-def _diff(change: RecordChange, zone: StoredZone) -> list[str]:
-    name = owner_fqdn(OwnerName(change.name), zone.domain)
-    row = compare_change(change, name)
-    return row.format_lines() or [f"= {name} {change.type} (same records)"]
+    end, lines = None if is_full else _MAX_LINES, list[str]()
+    for change in entry.changes[:end]:
+        name = fqdn(change.name)
+        lines += compare_change(change, name).format_lines() or [f"= {name} {change.type} (same records)"]
+    rows = [row for each in entry.settings for row in compare_setting(each, zone)]
+    rows += (compare_revert(each, fqdn(each.name)) for each in entry.reverts[:end])
+    lines += (escape_line(line) for row in rows for line in row.format_lines())
+    if end and (omitted := len(entry.changes[end:]) + len(entry.reverts[end:])):
+        lines.append(f"... and {omitted:,} more; see them with --revision {entry.number}")
+    if entry.changes and (entry.incomplete or entry.is_trimmed):
+        lines.append("? some changes were not recorded")
+    return lines

@@ -29,7 +29,7 @@ from dns_api.cli.connection import (
 )
 from dns_api.cli.flags import as_usage_error, parse_duration
 from dns_api.cli.remote import RemoteFlags
-from dns_api.cli.result import finish, reporting_failure, reserve_stdout
+from dns_api.cli.result import MessageOption, finish, reporting_failure, reserve_stdout
 from dns_api.cli.server_options import parse_server_option
 from dns_api.cli.zone.apply import ApplyOptions, ImportReport, apply_import, propose_exactly
 from dns_api.cli.zone.arguments import parse_object_name, parse_provider_ref
@@ -200,9 +200,10 @@ class ApplyFlags:
     yes: Annotated[
         bool,
         typer.Option(
-            "--yes", "-y", help="With --apply, do not ask before private addresses become public or names go offline."
+            "--yes", "-y", help="With --apply, do not ask before a change that is harmful or cannot be undone."
         ),
     ] = False
+    message: MessageOption = None
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long --apply waits.")] = "5m"
     verify_server: Annotated[
         list[str] | None, typer.Option(metavar="HOST[:PORT]", help="Name server that --apply queries. Repeatable.")
@@ -441,7 +442,7 @@ def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output:
             if checks_all_first and not await _are_exact(client, found.zones, target, options, report):
                 _report(*report.refusal.notes)
                 return report.refusal
-            with as_one_action():
+            with as_one_action(message=flags.message):
                 results = await _apply_zones(connection, found.zones, target, options, report, save)
         finally:
             _report(*report.problems)

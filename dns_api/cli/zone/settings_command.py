@@ -25,6 +25,7 @@ from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.diagnose.health import read_health
+from dns_api.operations.history.settings import propose_patch
 from dns_api.operations.input.reach import format_reach
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.table import TableWriter
@@ -316,6 +317,9 @@ def set_command(
     no_tsig_key: Annotated[
         bool, typer.Option("--no-tsig-key", help="Remove the TSIG key of a secondary zone.")
     ] = False,
+    patch: Annotated[
+        str | None, typer.Option(metavar="JSON", help="Merge patch for the Zone's spec, as `zone undo` suggests it.")
+    ] = None,
     source: SecondaryFlags,
     flags: WriteFlags,
 ) -> None:
@@ -338,6 +342,7 @@ def set_command(
         "--allow-all-namespaces": allow_all_namespaces is not None,
         "--take-over": bool(take_over),
         "--primary, --tsig-keys": changes_source,
+        "--patch": patch is not None,
     }
     given = [options for options, is_given in exclusive.items() if is_given]
     if len(given) + changes_class > 1:
@@ -351,6 +356,8 @@ def set_command(
     is_forced = force or flags.dry_run
 
     async def propose_for(client: Client, zone: StoredZone) -> Proposal:
+        if patch is not None:
+            return await propose_patch(client, zone, patch, force=is_forced)
         if reverse_from:
             step = await PatchZone.build(
                 client, zone, await build_reverse_patch(client, zone, reverse_from), force=is_forced

@@ -488,8 +488,9 @@ async def _write(
 
 
 def _as_part_of_restore(ref: ResourceRef, desired: Manifest, live: Manifest | None) -> Manifest:
-    """Mark a RecordSet that people edit, so that the history shows one restore instead of the actions in the backup."""
-    if ref != RECORD_SETS or ((owner := find_owner(desired)) and owner.is_source):
+    """Mark an object that people edit, so that the history shows one restore instead of the actions in the backup."""
+    has_history = ref == RECORD_SETS or (ref in (ZONES, ZONE_CLASSES) and live is not None)
+    if not has_history or ((owner := find_owner(desired)) and owner.is_source):
         return desired
     return current_action().stamp(desired, live, "dns-api-restore")
 

@@ -19,6 +19,8 @@ class Severity(Enum):
     """
     EXPOSURE = auto()
     """A warning that a public zone gets private addresses or names. Every command asks before such a change."""
+    IRREVERSIBLE = auto()
+    """A warning that the history cannot take the change back. Every command asks before such a change."""
     REJECTION = auto()
     """A reason why the change would be rejected. A plan with such a concern cannot be applied."""
 

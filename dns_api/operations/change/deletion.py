@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Collection, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Self
 
 from controllers.api.group import MOVE_TO, RECORD_SETS, ZONES
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.blocks import BlockObserver
 from dns_api.operations.change.manifests import Write
-from dns_api.operations.change.mass_deletion import confirm_deletions, describe_mass_deletions, read_zones_of
+from dns_api.operations.change.mass_deletion import announce_deletions, describe_mass_deletions, read_zones_of
+from dns_api.operations.change.result import Result
 from dns_api.operations.change.writes import check_deletions, read_deletions
 from dns_api.operations.read.objects import StoredZone, parse_each, servers_of
 from dns_api.operations.read.reader import CachingReader, Reader
@@ -80,8 +82,14 @@ class Deletion:
     async def describe_mass_deletions(self) -> list[str]:
         return await describe_mass_deletions(self.reader, self._lost)
 
-    async def confirm(self, uids: Collection[str]) -> None:
-        await confirm_deletions(self.client, [each for each in self._lost if each.meta.uid in uids])
+    async def announce(self, confirmed: Collection[str]) -> None:
+        marked = [each for each in self._lost if not each.is_for_source or each.meta.uid in confirmed]
+        await announce_deletions(self.client, marked, confirmed)
+
+    def with_action(self, result: Result) -> Result:
+        """Add the ID under which the history has the deleted records."""
+        kept = [each for each in self.losing if each.key not in self.zones]
+        return replace(result, action=current_action().id, undoable=kept) if kept and result.deeds else result
 
     def observe(self, obj: ReadOnlyManifest) -> None:
         if obj.get("kind") != RECORD_SETS.kind or StoredRecordSet(obj).zone_key not in self.handing_over:

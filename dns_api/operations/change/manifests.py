@@ -18,6 +18,7 @@ from lib.kube.documents import Document, DocumentError, select_definitions
 from lib.kube.errors import (
     BadRequest,
     ConfigError,
+    Forbidden,
     Invalid,
     KubeError,
     NotFound,
@@ -164,8 +165,8 @@ class _Applier:
             before = await self._client.get(ref, namespace=key.namespace, name=key.name)
         if before is not None and before.get("kind") == "RecordSet":
             content = _keep_core_finalizer(before, content)
-        if ref.kind == "RecordSet":
-            content = self._stamp(before, content)
+        if ref.kind == "RecordSet" or (ref.kind in ("Zone", "ZoneClass") and before is not None):
+            content = await self._stamp(ref, before, content)
         try:
             after = await self._client.apply(
                 ref,
@@ -182,8 +183,8 @@ class _Applier:
             self._defined.add((content["spec"]["group"], content["spec"]["names"]["kind"]))
         return ApplyResult(name, _verb(before, after, content), Write(ref, before, dict(after)))
 
-    def _stamp(self, live: Mapping[str, Any] | None, content: dict[str, Any]) -> dict[str, Any]:
-        """Mark a RecordSet's manifest as part of this run, so that the history shows the run as one entry."""
+    async def _stamp(self, ref: ResourceRef, live: Mapping[str, Any] | None, content: dict[str, Any]) -> dict[str, Any]:
+        """Mark a manifest as part of this run, so that the history shows the run as one entry."""
         # Imported lazily to keep CLI startup fast.
         from controllers.api.action import ACTION_ANNOTATION, notes_in
         from dns_api.operations.change.action import current_action
@@ -194,14 +195,19 @@ class _Applier:
         stored = (live["metadata"].get("annotations") or {}) if live else {}
         # An exported manifest can have the annotation of an earlier action.
         annotations = {name: value for name, value in given.items() if name != ACTION_ANNOTATION}
-        # Setting an annotation that another command has written would be a conflict. Omitting ours would remove it.
+        self._action = self._action or current_action()
+        result = {"metadata": {"annotations": notes_in(stored) | notes_in(given)}, "spec": _predict_spec(live, spec)}
+        stamp = self._action.stamp(result, live, FIELD_MANAGER)["metadata"]["annotations"].get(ACTION_ANNOTATION)
         if live is None or ACTION_ANNOTATION not in stored or _owns(live, "annotations", f"f:{ACTION_ANNOTATION}"):
-            self._action = self._action or current_action()
-            metadata = {"annotations": notes_in(stored) | notes_in(given)}
-            result = {"metadata": metadata, "spec": live["spec"] | spec if live else spec}
-            stamped = self._action.stamp(result, live, FIELD_MANAGER)["metadata"]["annotations"]
-            if stamp := stamped.get(ACTION_ANNOTATION) or stored.get(ACTION_ANNOTATION):
-                annotations[ACTION_ANNOTATION] = stamp
+            stamp = stamp or stored.get(ACTION_ANNOTATION)  # Omitting our own annotation would remove it.
+        elif self._settings.dry_run:
+            stamp = None
+        elif stamp:  # Replacing the annotation of another command would be a conflict, so remove that first.
+            with suppress(Forbidden, Invalid, NotFound):
+                removal = {"metadata": {"annotations": {ACTION_ANNOTATION: None}}}
+                await self._client.patch_merge(ref, removal, **ObjectKey.parse(live)._asdict())
+        if stamp:
+            annotations[ACTION_ANNOTATION] = stamp
         if annotations == given:
             return content
         return content | {"metadata": content["metadata"] | {"annotations": annotations}}
@@ -269,3 +275,18 @@ def _comparable_content(obj: Mapping[str, Any], named: Set[str]) -> dict[str, An
     """
     metadata = {name: value for name, value in obj["metadata"].items() if name in named}
     return {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}
+
+
+def _predict_spec(live: Mapping[str, Any] | None, spec: dict[str, Any]) -> Any:
+    if live is None:
+        return spec
+    return live["spec"] | spec if live["kind"] == "RecordSet" else _overlay(live["spec"], spec)
+
+
+def _overlay(stored: Any, given: Any) -> Any:
+    """Return about what applying `given` makes of `stored`, which also has the defaults that the API server has added."""
+    if isinstance(stored, dict) and isinstance(given, dict):
+        return stored | {name: _overlay(stored.get(name), each) for name, each in given.items()}
+    if isinstance(stored, list) and isinstance(given, list) and len(stored) == len(given):
+        return list(map(_overlay, stored, given, strict=True))
+    return given

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import Final
 
+from controllers.api.action import DELETION
 from controllers.api.deletion_protection import (
     CONFIRM_DELETION,
     MIN_DELETED,
@@ -20,6 +22,7 @@ from controllers.api.deletion_protection import (
 from controllers.api.derived import has_endpoint_label
 from controllers.api.group import RECORD_SETS
 from controllers.api.replacement import can_replace
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.bulk import write_all
 from dns_api.operations.output.progress import ignore_progress
 from dns_api.operations.read.glue import read_zone_class
@@ -28,8 +31,10 @@ from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import named
 from dns_api.operations.read.store import StoredRecordSet
 from lib.kube.client import Client
-from lib.kube.errors import Conflict, Forbidden, NotFound
+from lib.kube.errors import Conflict, Forbidden, Invalid, NotFound
 from lib.kube.objects import ObjectKey
+
+_MANAGER: Final = "dns-api-delete"
 
 
 async def read_zones_of(reader: Reader, record_sets: Sequence[StoredRecordSet]) -> list[StoredZone]:
@@ -86,12 +91,19 @@ def _is_counted(record: StoredRecordSet) -> bool:
     return is_hand_written(record.name, record.type, record.meta.labels, is_local=is_local)
 
 
-async def confirm_deletions(client: Client, record_sets: Sequence[StoredRecordSet]) -> None:
-    """Mark RecordSets that are about to be deleted, so that deletion protection does not ask about them again."""
-    await write_all(partial(_confirm, client), record_sets, "record sets confirmed", ignore_progress)
+async def announce_deletions(
+    client: Client, record_sets: Sequence[StoredRecordSet], confirmed: Collection[str]
+) -> None:
+    """Mark RecordSets that are about to be deleted as one action. Deletion protection skips the `confirmed` UIDs."""
+    await write_all(partial(_announce, client, confirmed), record_sets, "record sets marked", ignore_progress)
 
 
-async def _confirm(client: Client, record: StoredRecordSet) -> None:
-    patch = {"metadata": {"uid": record.meta.uid, "annotations": {CONFIRM_DELETION: record.meta.uid}}}
-    with suppress(Conflict, Forbidden, NotFound):  # Without the mark, the manager may hold the deletion.
-        await client.patch_merge(RECORD_SETS, patch, **record.key._asdict())
+async def _announce(client: Client, confirmed: Collection[str], record: StoredRecordSet) -> None:
+    uid = record.meta.uid
+    annotations = current_action().annotation(_MANAGER, DELETION) | (
+        {CONFIRM_DELETION: uid} if uid in confirmed else {}
+    )
+    with suppress(Conflict, Forbidden, Invalid, NotFound):  # Without the mark, the manager may hold the deletion.
+        await client.patch_merge(
+            RECORD_SETS, {"metadata": {"uid": uid, "annotations": annotations}}, **record.key._asdict()
+        )

@@ -53,7 +53,7 @@ async def carry_out(
 
     `confirmed` is as for `review.apply`. A `wait_s` of None does not wait. `around_wait` can show progress.
     """
-    with as_one_action(plan.proposal.action_prefix) as action, keep_journal() as journal:
+    with as_one_action(plan.proposal.action) as action, keep_journal() as journal:
         try:
             outcome = await apply(context, plan, confirmed)
         except (CommandError, KubeError) as error:

@@ -167,7 +167,8 @@ class Proposal:
         delay_s: How long the change is known to need before it takes effect, because records must first expire from
             resolvers' caches.
         is_entered: Whether the user has typed the records, and so expects DNS to answer with them.
-        action_prefix: Hexadecimal digits for the start of the action's ID, by which the history can recognize it.
+        action: The ID of the action, if the operation chooses it so that several runs form one entry of the history.
+        retry_command: The command that finishes the change after a failure, if the user's own might mean another one.
     """
 
     steps: Sequence[Step] = ()
@@ -180,7 +181,8 @@ class Proposal:
     changing_notes: Sequence[str] = ()
     delay_s: int = 0
     is_entered: bool = False
-    action_prefix: str = ""
+    action: str = ""
+    retry_command: str = ""
 
     @property
     def effects(self) -> list[Effect]:

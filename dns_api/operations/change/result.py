@@ -179,6 +179,12 @@ class Result:
         return "; ".join(filter(None, (self.summary, self.state)))
 
     @property
+    def undo_hint(self) -> str:
+        """How to take back a change to several zones, where the latest action of each would take a command of its own."""
+        zones = len(self.undoable)
+        return f"`dns-api zone undo --action {self.action}` takes this back in all {zones:,} zones" if zones > 1 else ""
+
+    @property
     def _fate(self) -> str:
         fates = {Status.REJECTED: "was rejected", Status.FAILED: "has failed"}
         return fates.get(self.status, "is incomplete")
@@ -274,4 +280,5 @@ def join_results(results: Sequence[Result]) -> Result:
         affects_answers=any(each.affects_answers for each in results if each.deeds),
         action=next((each.action for each in results if each.action), ""),
         unknown=[subject for each in results for subject in each.unknown],
+        undoable=list({zone.key: zone for each in results for zone in each.undoable}.values()),
     )

@@ -65,7 +65,8 @@ class Plan:
     @property
     def harms(self) -> list[str]:
         """The warnings that need a confirmation, which are among `warnings` too."""
-        return [each.text for each in self.concerns if each.severity in (Severity.EXPOSURE, Severity.OUTAGE)]
+        asked = (Severity.EXPOSURE, Severity.OUTAGE, Severity.IRREVERSIBLE)
+        return [each.text for each in self.concerns if each.severity in asked]
 
     def has(self, severity: Severity) -> bool:
         return any(each.severity is severity for each in self.concerns)
@@ -78,7 +79,7 @@ class Plan:
         deleted and recreated in the meantime.
         """
         proposal = self.proposal
-        zones = [(each.zone.key, each.zone.meta.uid, each.fate) for each in proposal.effects]
+        zones = list(dict.fromkeys((each.zone.key, each.zone.meta.uid, each.fate) for each in proposal.effects))
         notes = [each for each in proposal.notes if each not in proposal.changing_notes]
         shown = proposal.title, self.sections, notes, proposal.skipped, sorted(self.warnings)
         return hashlib.sha256(repr((zones, proposal.scope or shown)).encode()).hexdigest()
@@ -152,7 +153,7 @@ async def apply(context: WriteContext, plan: Plan, confirmed: str | None = None)
         raise StalePlanError("something changed after the plan was made, so nothing was saved", "review the new plan")
     plan.require_acceptable()
     waits = []
-    with omit_repeats(plan.warnings), as_one_action(plan.proposal.action_prefix) as action:
+    with omit_repeats(plan.warnings), as_one_action(plan.proposal.action) as action:
         for step in plan.proposal.steps:
             if wait := await step.write(context):
                 waits.append(wait)

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import ZONES
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.record_deeds import describe_changes
@@ -31,10 +32,11 @@ from dns_api.operations.read.switches import find_health_warnings
 from dns_api.operations.read.waiting import wait_for
 from lib.kube.client import Client
 from lib.kube.errors import Conflict
-from lib.kube.objects import Manifest
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.zonemodel.hostname import hostnames_of
 
 _WRITE_ATTEMPTS: Final = 10
+ZONE_MANAGER: Final = "dns-api-zone"
 
 
 @dataclass(frozen=True, slots=True)
@@ -223,6 +225,8 @@ class PatchZone(Step):
             if (live.meta.uid, live.spec) != (self.zone.meta.uid, self.zone.spec):
                 break
             patch = {"metadata": {"resourceVersion": live.meta.resource_version}, "spec": self.patch}
+            if self._changes_spec:
+                patch = current_action().stamp_patch(patch, live.meta.generation, ZONE_MANAGER)
             with suppress(Conflict):  # A controller may have written the Zone's status in between. Try again.
                 return StoredZone.parse(await client.patch_merge(ZONES, patch, **key._asdict()))
         raise StalePlanError(f"Zone {key} changed after the plan was made", "try again")
@@ -293,3 +297,16 @@ class AwaitZone(Step):
 
     async def write(self, context: WriteContext) -> Wait:
         return as_wait(partial(wait_for, context.client, ZONES, [self.zone.manifest], self.check))
+
+
+async def patch_settings(
+    client: Client, ref: ResourceRef, key: ObjectKey, spec: Manifest, *, dry_run: bool
+) -> Manifest:
+    """Apply a merge patch to the spec of a Zone or a ZoneClass, as a part of the current action."""
+    patch = {"spec": spec}
+    if not dry_run:
+        # The mark counts only for the generation that it names, so it must not be left by a patch that changes nothing.
+        live = await client.get(ref, **key._asdict())
+        if (await client.patch_merge(ref, patch, **key._asdict(), dry_run=True))["spec"] != live["spec"]:
+            patch = current_action().stamp_patch(patch, live["metadata"]["generation"], ZONE_MANAGER)
+    return await client.patch_merge(ref, patch, **key._asdict(), dry_run=dry_run)

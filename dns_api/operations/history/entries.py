@@ -9,18 +9,30 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import cached_property
-from typing import Any
+from itertools import chain
+from typing import Any, Final
 
+from controllers.api.action import ACTION_ID
 from controllers.api.group import DESCRIPTION
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
-from controllers.api.zone_history import BURST_GAP_S, Content, Declaration, RecordChange, Revision
+from controllers.api.zone_history import BURST_GAP_S, Content, Declaration, RecordChange, Revert, Revision
+from controllers.api.zone_settings import SettingChange, is_withheld
 from dns_api.operations.change.diff import Row, compare_marks, format_values
+from dns_api.operations.input.values import InputError
 from dns_api.operations.read.store import Record
+from lib.base.duration import parse_duration
 from lib.base.text import pluralize
+from lib.base.timestamp import format_micro_time, utc_now
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn
+
+_TOPICS: Final = {
+    "Zone.allowedRecordSets": "the grants",
+    "Zone.sources": "the sources",
+    "Zone.evictions": "the evictions",
+}
 
 
 @dataclass(frozen=True)
@@ -31,6 +43,7 @@ class Entry:
         first: The first revision of the action.
         number: Its last revision, by which users name the entry. `time` is the time of that revision.
         steps: The stored changes in their order. A RecordSet can have several.
+        action: What the revisions of the action have in common. See `id`.
         incomplete: Whether the manager has missed changes at that time.
         is_trimmed: Whether some of the action's changes were dropped from the full history.
     """
@@ -42,14 +55,25 @@ class Entry:
     action: str | None = None
     incomplete: bool = False
     is_trimmed: bool = False
+    message: str | None = None
+    settings: Sequence[SettingChange] = ()
+    reverts: Sequence[Revert] = ()
+
+    @property
+    def id(self) -> str | None:
+        """The ID in the result of the command or click, which is the same in all zones. Other clients have none."""
+        return self.action if self.action and ACTION_ID.fullmatch(self.action) else None
 
     @property
     def is_manual(self) -> bool:
-        return any(not (each.source or each.incidental) for each in self.steps)
+        return bool(self.settings) or any(not (each.source or each.incidental) for each in self.steps)
 
     @property
     def changed_by(self) -> str:
-        return next((each.changed_by for each in self.steps if each.user or each.author), "unknown")
+        if self.reverts:
+            return "dns-api"
+        names = chain((each.changed_by for each in self.steps), (each.user or each.author for each in self.settings))
+        return next((each for each in names if each not in ("", "unknown")), "unknown")
 
     @cached_property
     def changes(self) -> list[RecordChange]:
@@ -61,29 +85,47 @@ class Entry:
 
     @property
     def summary(self) -> str:
-        """A sentence such as "Deleted 293 record sets" or "Created www CNAME, deleted www A"."""
-        if not self.changes:
-            return "Some changes were not recorded"
-        if len(self.changes) <= 2:
-            parts = [f"{verb_of(each)} {each.name} {each.type}" for each in self.changes]
-        else:
-            counts = Counter(map(verb_of, self.changes))
-            parts = [f"{verb} {pluralize(count, 'record set')}" for verb, count in sorted(counts.items())]
-        text = ", ".join(parts)
-        if held := sum(bool(each.held) for each in self.changes):
-            text += " (held until confirmed)" if held == len(self.changes) else f" ({held:,} held until confirmed)"
-        return text[0].upper() + text[1:]
+        return summarize([self])
 
     def dump(self) -> dict[str, Any]:
         return {
             "number": self.number,
             "first": self.first,
+            "action": self.id,
             "time": self.time,
             "by": self.changed_by,
+            "message": self.message,
             "summary": self.summary,
             "changes": [each.dump() for each in self.changes],
+            "settings": [
+                {"path": each.path, "old": _shown(each.old), "new": _shown(each.new)} for each in self.settings
+            ],
+            "reverts": [each.dump() for each in self.reverts],
             "incomplete": self.incomplete or self.is_trimmed,
         }
+
+
+def _shown(value: Any) -> Any:
+    return "(not kept)" if is_withheld(value) else value
+
+
+def summarize(entries: Sequence[Entry]) -> str:
+    """Return a sentence such as "Deleted 293 record sets" or "Created www CNAME, deleted www A"."""
+    changes = [each for entry in entries for each in entry.changes]
+    if len(changes) <= 2:
+        parts = [f"{verb_of(each)} {each.name} {each.type}" for each in changes]
+    else:
+        counts = Counter(map(verb_of, changes))
+        parts = [f"{verb} {pluralize(count, 'record set')}" for verb, count in sorted(counts.items())]
+    topics = dict.fromkeys(_TOPICS.get(each.path, "the settings") for entry in entries for each in entry.settings)
+    parts += (f"changed {each}" for each in topics)
+    if reverts := [each for entry in entries for each in entry.reverts]:
+        subject = f"{reverts[0].name} {reverts[0].type}" if len(reverts) == 1 else pluralize(len(reverts), "record set")
+        parts.append(f"reverted an edit of {subject} at the provider")
+    text = ", ".join(parts) or "some changes were not recorded"
+    if held := sum(bool(each.held) for each in changes):
+        text += " (held until confirmed)" if held == len(changes) else f" ({held:,} held until confirmed)"
+    return text[0].upper() + text[1:]
 
 
 def _merge(first: RecordChange, second: RecordChange) -> RecordChange:
@@ -131,7 +173,13 @@ class _Group:
         first, last = self.revisions[0], self.revisions[-1]
         incomplete = any(each.incomplete for each in self.revisions)
         is_trimmed = bool(first.continues) or any(each.trimmed for each in self.revisions)
-        return Entry(first.number, last.number, last.time, self.steps, first.action, incomplete, is_trimmed)
+        entry = Entry(first.number, last.number, last.time, self.steps, first.action, incomplete, is_trimmed)
+        return replace(
+            entry,
+            message=next((each.message for each in self.revisions if each.message), None),
+            settings=[change for each in self.revisions for change in each.settings or ()],
+            reverts=[revert for each in self.revisions for revert in each.reverts or ()],
+        )
 
 
 def _created(changes: Iterable[RecordChange]) -> Iterator[ObjectKey]:
@@ -147,12 +195,19 @@ def group_entries(revisions: Sequence[Revision]) -> list[Entry]:
         by_author: dict[tuple[str | None, ...], list[RecordChange]] = {}
         for change in revision.changes:
             # A generated RecordSet may be gone before its deletion is recorded, which then seems to be manual.
-            if change.is_published and change.new is None and change.before is None and sources.get(change.key):
+            if (
+                change.is_published
+                and change.new is None
+                and not (change.before or change.forced)
+                and sources.get(change.key)
+            ):
                 change = change.model_copy(update={"source": change.source or sources[change.key]})
             sources[change.key] = change.source
             author = (change.user, revision.action) if revision.action else (change.changed_by,)
             by_author.setdefault((change.source,) if change.source else (None, *author), []).append(change)
-        if not by_author and revision.incomplete:
+        if revision.settings:
+            by_author[None, revision.settings[0].user, revision.action] = []
+        elif not by_author and (revision.incomplete or revision.reverts):
             by_author[None,] = []
         for key, changes in by_author.items():
             group = latest.get(key)
@@ -163,17 +218,57 @@ def group_entries(revisions: Sequence[Revision]) -> list[Entry]:
     return sorted((each.as_entry() for each in groups), key=lambda each: each.number)
 
 
-def select_entries(entries: Sequence[Entry], name: str | None = None, *, manual: bool = False) -> list[Entry]:
-    """Return the entries with only their changes to `name` and, if `manual`, without those of sources and keys.
+@dataclass(frozen=True, slots=True)
+class EntryFilter:
+    """Which entries to list.
 
-    An incomplete entry is kept, since it may have had such changes.
+    Attributes:
+        name: Keep only the changes to this relative name.
+        is_manual: Leave out the changes of sources, keys and controllers.
+        since: The earliest time, as the history stores it.
+        by: The name of a token, a person, a key, a source or a program, in any case. Its kind may be left out.
     """
-    selected = []
-    for entry in entries:
-        steps = [each for each in entry.steps if name in (None, each.name) and (entry.is_manual or not manual)]
-        if steps or entry.incomplete:
-            selected.append(replace(entry, steps=steps))
-    return selected
+
+    name: str | None = None
+    is_manual: bool = False
+    since: str = ""
+    by: str = ""
+
+    def select(self, entries: Sequence[Entry]) -> list[Entry]:
+        """An incomplete entry is kept for any name, since it may have had such changes."""
+        selected = []
+        for entry in entries:
+            if entry.time < self.since or (self.by and not self._is_by(entry)):
+                continue
+            if self.is_manual and not entry.is_manual:
+                entry = replace(entry, steps=(), reverts=())
+            elif self.name is not None:
+                steps = [each for each in entry.steps if each.name == self.name]
+                entry = replace(
+                    entry, steps=steps, settings=(), reverts=[each for each in entry.reverts if each.name == self.name]
+                )
+            if entry.steps or entry.settings or entry.reverts or entry.incomplete:
+                selected.append(entry)
+        return selected
+
+    def _is_by(self, entry: Entry) -> bool:
+        name = entry.changed_by.casefold()
+        return self.by.casefold() in (name, *(name.partition(each)[2] for each in ":/ "))
+
+
+def parse_moment(text: str, *, is_end: bool = False) -> str:
+    """Parse an age or a time, which is local unless it has a zone, into the history's form. Raises InputError.
+
+    Times are printed without fractions, so with `is_end` the whole second is included.
+    """
+    try:
+        if "-" in text:
+            return format_micro_time(datetime.fromisoformat(text.strip()).replace(microsecond=999_999 if is_end else 0))
+        return format_micro_time(utc_now() - timedelta(seconds=parse_duration(text.strip())))
+    except (ValueError, OverflowError) as error:
+        raise InputError(
+            "since", f"must be an age such as 30m, or a time such as 2026-05-01T08:00Z, got {text!r}"
+        ) from error
 
 
 def format_content(kind: str, content: Content | None, *, disabled: bool | None = None) -> list[str]:
@@ -191,6 +286,11 @@ def compare_change(change: RecordChange, name: str) -> Row:
     if change.disabled:
         new = format_content(change.type, change.old, disabled=True)
     return Row(name, change.type, old, new, list(_remarks(before, after) if change.after else ()))
+
+
+def compare_revert(revert: Revert, name: str) -> Row:
+    """Return the records that an edit at the provider had published, as values that were removed."""
+    return Row(name, revert.type, revert.found, (), () if revert.found else ["had been deleted there"])
 
 
 def _remarks(before: Declaration, after: Declaration) -> Iterator[str]:

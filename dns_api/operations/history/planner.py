@@ -10,7 +10,7 @@ from functools import cached_property
 from controllers.api.group import API_VERSION, DESCRIPTION, RECORD_SETS
 from controllers.api.proxy import declare_proxy, leaves_proxy_open
 from controllers.api.traits import traits_of
-from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     Content,
@@ -97,6 +97,8 @@ class Planner:
         record = self._find(key)
         if record and record.owner and record.owner.is_source:
             return record.owner.name
+        if self._targets[key].is_forced:
+            return None
         if record and record.owner and DYNAMIC_LABEL in record.meta.labels:
             return self._sources.get(key, record.owner.name)  # The history may have no change by the update key.
         return self._sources.get(key)
@@ -168,9 +170,12 @@ class Planner:
         spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
         if state.is_released:
             spec["adoption"] = {"enabled": True, "match": "Any" if state.was_edited else "Exact"}
-        metadata = key._asdict() | ({"labels": dict(state.labels)} if state.labels else {})
+        labels = dict(state.labels) | ({DYNAMIC_LABEL: "true"} if state.is_forced else {})
+        metadata = key._asdict() | ({"labels": labels} if labels else {})
         manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
         record = _with_notes(Record(manifest, zone.domain), state.notes).with_disabled(state.disabled)
+        if DYNAMIC_LABEL in labels:
+            record = record.with_annotation(KEY_ANNOTATION, state.key_name)
         if DESCRIPTION not in state.notes:
             record = record.with_comment(record.comment or self._replaced_comment(key, target))
         self._add(None, record)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, reduce
@@ -22,13 +22,14 @@ from controllers.api.zone_history import (
     parse_history,
     record_checksum,
 )
+from controllers.api.zone_settings import Settings
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from dns_api.operations.history.entries import Entry, group_entries
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.store import list_units
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
-from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.kube.objects import Manifest, ObjectKey, ObjectMeta
 
 CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
 
@@ -37,7 +38,8 @@ CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
 class History:
     """The stored revisions, oldest first. `is_current` is false if they lack the latest changes to `items`.
 
-    `dropped` has the latest revision that lacks a namespace's manual changes because the history was full.
+    `dropped` has the latest revision that lacks a namespace's manual changes because the history was full. `settings`
+    are those after the latest revision, if the manager has stored them.
     """
 
     revisions: Sequence[Revision]
@@ -45,6 +47,7 @@ class History:
     items: Mapping[ObjectKey, UnitRecordSet]
     is_current: bool
     dropped: Mapping[str, int] = field(default_factory=dict)
+    settings: Settings | None = None
 
     @property
     def earliest(self) -> int:
@@ -56,6 +59,13 @@ class History:
     def entries(self) -> list[Entry]:
         """The actions, in the order in which they ended."""
         return group_entries(self.revisions)
+
+    @cached_property
+    def actions(self) -> set[str]:
+        return {each.action for each in self.revisions if each.action}
+
+    def entries_of(self, action: str) -> list[Entry]:
+        return [each for each in self.entries if each.action == action]
 
     @cached_property
     def released(self) -> set[ObjectKey]:
@@ -86,8 +96,8 @@ class History:
         oldest = {change.key: change for each in reversed(self.revisions) for change in each.changes}
         sources = {key: change.source for key, change in oldest.items() if change.source and change.old}
         for change in (change for each in self.revisions if each.number <= revision for change in each.changes):
-            if change.source:
-                sources[change.key] = change.source
+            if source := change.source or change.forced:
+                sources[change.key] = source
             elif change.new is not None:
                 # It is written by hand again, for example after a restore. A deletion may just not know its source.
                 sources.pop(change.key, None)
@@ -97,9 +107,8 @@ class History:
 async def read_history(client: Client, zone: ObjectKey) -> History:
     """Read a Zone's history, waiting a few seconds for changes that are not recorded yet."""
     meta = ObjectMeta.parse(await client.get(ZONES, **zone._asdict()))
-    parts = [ZoneUnitSpec.model_validate(each["spec"]) for each in await list_units(client, zone)]
-    items = {item.key: item for part in parts for item in part.record_sets}
-    checksum = reduce(xor, (record_checksum(key, content_of(item)) for key, item in items.items()), 0)
+    items = index_items(await list_units(client, zone))
+    checksum = checksum_of(items)
     spec, seen = ZoneHistorySpec(), set()
     for delay_s in CATCH_UP_DELAYS_S:
         await asyncio.sleep(delay_s)
@@ -114,9 +123,18 @@ async def read_history(client: Client, zone: ObjectKey) -> History:
             archive = await client.get(ZONE_HISTORIES, namespace=zone.namespace, name=archive_name(zone.name))
             spec = spec.with_archive(parse_history(archive, meta))
     try:
-        return History(_mark_held(spec.decode(), items), spec.revision, items, is_current, spec.dropped or {})
+        revisions = _mark_held(spec.decode(), items)
+        return History(revisions, spec.revision, items, is_current, spec.dropped or {}, spec.read_settings())
     except ValueError as error:
         raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error
+
+
+def index_items(units: Iterable[Manifest]) -> dict[ObjectKey, UnitRecordSet]:
+    return {item.key: item for each in units for item in ZoneUnitSpec.model_validate(each["spec"]).record_sets}
+
+
+def checksum_of(items: Mapping[ObjectKey, UnitRecordSet]) -> int:
+    return reduce(xor, (record_checksum(key, content_of(item)) for key, item in items.items()), 0)
 
 
 def _mark_held(revisions: list[Revision], items: Mapping[ObjectKey, UnitRecordSet]) -> list[Revision]:
@@ -132,20 +150,28 @@ def _mark_held(revisions: list[Revision], items: Mapping[ObjectKey, UnitRecordSe
 
 
 async def read_visible_history(client: Client, zone: ObjectKey) -> History:
-    """Like `read_history`, but without the comments in namespaces whose RecordSets the user cannot read."""
-    history = await read_history(client, zone)
-    changes = (change for each in history.revisions for change in each.changes)
-    hidden = set[str]()
-    for namespace in sorted({each.namespace for each in changes if _has_notes(each)} - {zone.namespace}):
+    return await hide_notes(client, zone, await read_history(client, zone), {})
+
+
+async def hide_notes(client: Client, zone: ObjectKey, history: History, readable: dict[str, bool]) -> History:
+    """Remove the comments and messages of the namespaces whose RecordSets the user cannot read.
+
+    `readable` has the namespaces that were checked already, and gets the others.
+    """
+    noted = {
+        change.namespace for each in history.revisions for change in each.changes if each.message or _has_notes(change)
+    }
+    noted.discard(zone.namespace)
+    for namespace in sorted(noted - readable.keys()):
         try:
-            await client.get(RECORD_SETS, namespace=namespace, name=zone.name)
-        except NotFound:
-            pass
+            with suppress(NotFound):
+                await client.get(RECORD_SETS, namespace=namespace, name=zone.name)
+            readable[namespace] = True
         except Forbidden:
-            hidden.add(namespace)
-    if not hidden:
-        return history
-    return replace(history, revisions=[_without_notes(each, hidden) for each in history.revisions])
+            readable[namespace] = False
+    if hidden := {each for each in noted if not readable[each]}:
+        return replace(history, revisions=[_without_notes(each, hidden) for each in history.revisions])
+    return history
 
 
 def _has_notes(change: RecordChange) -> bool:
@@ -158,4 +184,5 @@ def _without_notes(revision: Revision, namespaces: Container[str]) -> Revision:
         for each in revision.changes
         if each.is_published or each.namespace not in namespaces
     )
-    return revision.model_copy(update={"changes": changes})
+    is_hidden = bool(revision.changes) and all(each.namespace in namespaces for each in revision.changes)
+    return revision.model_copy(update={"changes": changes, "message": None if is_hidden else revision.message})

@@ -63,28 +63,31 @@ def find_adoptions(
     revision: int,
 ) -> Adoptions:
     found, traits = Adoptions({}, []), traits_of(zone.spec.provider.name)
-    if traits.has_only_declared_records or traits.is_written_by_hand:
-        return found
+    was_disabled = history.disabled_at(revision)
     adopted, proxied = history.adopted_after(revision), history.proxied_after(revision)
     for key, target in targets.items():
         record, item = records.get(key), history.items.get(key)
         content = target.first_content and adopted.get(key, target.first_content)
         if target.content is not None or content is None or (record and record.owner and record.owner.is_source):
             continue
-        # The revisions of version 0.2.0 do not say whether a RecordSet adopts.
-        if not (target.adopts or (record and record.adoption)):
+        if key in was_disabled:  # Enabling a RecordSet looks like its creation.
+            target = replace(target, has_unknown_origin=False)
+        if not may_have_adopted(zone, target, record):
             continue
-        outcome = _outcome_of(record)
-        if outcome is not None and outcome.created:
-            continue
+        outcome, is_known = _outcome_of(record), target.adopts or bool(record and record.adoption)
         subject = f"{owner_fqdn(content['name'], zone.domain)} {content['type']}"
         may_release = item.may_adopt_in(zone.key.namespace) if item else key.namespace == zone.key.namespace
         if not (traits.releases_records and may_release):
             cause = "its provider cannot release it" if may_release else "no grant lets its namespace release it"
-            found.skipped.append(CommandError(f"{subject}: it was adopted, and {cause}"))
+            found.skipped.append(
+                CommandError(f"{subject}: it {'was' if is_known else 'may have been'} adopted, and {cause}")
+            )
             found.targets[key] = None
             continue
-        if outcome is not None and outcome.values is None:
+        if record and not is_known:
+            problem = f"{subject} stays at the provider, because the history does not say whether dns-api created it"
+            found.skipped.append(CommandError(problem, "if it did, delete the records there"))
+        elif outcome is not None and outcome.values is None:
             found.skipped.append(
                 CommandError(f"{subject}: the adoption has changed it, and its earlier values are not known")
             )
@@ -92,6 +95,17 @@ def find_adoptions(
             target, content=_before_adoption(content, outcome), is_absent=False, proxied=proxied.get(key)
         )
     return found
+
+
+def may_have_adopted(zone: StoredZone, target: Target, record: Record | None) -> bool:
+    """Return whether the provider may have had the records of a RecordSet before the creation that `target` takes back."""
+    traits = traits_of(zone.spec.provider.name)
+    if traits.has_only_declared_records or traits.is_written_by_hand or target.content or not target.first_content:
+        return False
+    if target.adopts or (record and record.adoption):
+        outcome = _outcome_of(record)
+        return outcome is None or not outcome.created
+    return target.has_unknown_origin
 
 
 def _outcome_of(record: Record | None) -> AdoptionOutcome | None:

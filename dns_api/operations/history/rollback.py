@@ -9,20 +9,21 @@ from typing import Final
 
 from controllers.api.action import read_stamp
 from controllers.api.group import NAMESPACES, RECORD_SETS
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone_history import (
     Content,
     content_of,
     published_content,
 )
 from dns_api.operations.change.predict.record_edits import predict_changes
-from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
+from dns_api.operations.change.proposal import Effect, Proposal, WriteContext
 from dns_api.operations.change.records import Change, check_changes
 from dns_api.operations.change.steps import AwaitRecords, WriteRecords, split_phases
 from dns_api.operations.history.planner import Planner
 from dns_api.operations.history.reading import History, read_history
 from dns_api.operations.history.release import ReleaseRecords, find_adoptions
 from dns_api.operations.history.targets import Target, rewind
-from dns_api.operations.output.errors import CommandError, StalePlanError
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.glue import read_glue
 from dns_api.operations.read.held import list_held_deletions
 from dns_api.operations.read.objects import StoredZone
@@ -64,12 +65,6 @@ class RollBack(Restore):
             "choose a later revision, or restore those records from a backup",
         )
 
-    async def write(self, context: WriteContext) -> Wait:
-        try:
-            return await super().write(context)
-        except StalePlanError as error:  # Some writes may have made a revision, which the default would undo.
-            raise StalePlanError(error.problem, "try again", cli_fix=f"retry with --to {self.revision}") from error
-
 
 async def read_current_history(client: Client, key: ObjectKey) -> History:
     """Raise CommandError if the history lacks the latest changes, because a plan would then miss them."""
@@ -97,13 +92,15 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
     trimmed = await find_trimmed(client, history, revision)
     targets = {name: each for name, each in targets.items() if history.dropped.get(name.namespace, 0) <= revision}
     planned = await plan_restoration(reader, history, present, targets, revision)
+    has_settings = any(each.settings for each in history.revisions if each.number > revision)
     step = RollBack([Effect(zone, planned.changes)], FIELD_MANAGER, True, planned.released, revision, tuple(trimmed))
     return Proposal(
         [step, *planned.releases, *planned.waits],
         title=f"Undo of the blocked change of {zone.domain}"
         if to is None
         else f"Rollback of {zone.domain} to revision {revision}",
-        notes=planned.notes,
+        notes=[*planned.notes, *(["The edits of settings since then stay."] if has_settings else ())],
+        retry_command=f"dns-api zone {f'undo {key} --blocked' if to is None else f'rollback {key} --to {revision}'}",
         skipped=planned.skipped,
         warnings=[
             f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
@@ -120,6 +117,13 @@ class Present:
     records: Mapping[ObjectKey, Record]
     namespaces: set[str]
     readable: set[str]
+
+    @property
+    def own(self) -> dict[ObjectKey, Record]:
+        """The Zone's RecordSets that are not being deleted."""
+        return {
+            key: each for key, each in self.records.items() if each.zone_key == self.zone.key and not each.meta.deleting
+        }
 
     @classmethod
     async def read(cls, client: Client, zone: StoredZone, namespaces: set[str]) -> Present:
@@ -162,7 +166,7 @@ async def plan_restoration(
     # A namespace that contains the Zone or a RecordSet exists, so only the other namespaces need a request.
     empty = present.readable - {each.namespace for each in (zone.key, *present.records)}
     deleted = {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
-    own = {name: each for name, each in present.records.items() if each.zone_key == zone.key and not each.meta.deleting}
+    own = present.own
     adoptions = find_adoptions(zone, targets, own, history, revision)
     # A RecordSet that is gone has either been released already, or has taken its records with it.
     adoptions.targets.update(dict.fromkeys(history.released.intersection(adoptions.targets).difference(own)))
@@ -176,12 +180,12 @@ async def plan_restoration(
         else:
             reason = f"you cannot read RecordSets in namespace {name.namespace}"
             planner.skip(content_of(history.items.get(name)), target.content, reason)
-    changes = planner.finish()
+    changes, unkeyed = await _give_up_forbidden_keys(client, planner.finish())
 
     is_shared = bool(present.namespaces - {zone.key.namespace})
     rejections = await _find_rejections(reader, changes) if is_shared else {}
     accepted = [each for each in changes if each.record.key not in rejections]
-    skipped = [*adoptions.skipped, *planner.skipped, *map(CommandError, rejections.values())]
+    skipped = [*adoptions.skipped, *planner.skipped, *unkeyed, *map(CommandError, rejections.values())]
 
     adopted = {name: each.content for name, each in adoptions.targets.items() if each and each.content}
     subjects = {(each["name"], each["type"]) for each in adopted.values()}
@@ -196,6 +200,29 @@ async def plan_restoration(
     held = (Record(each, zone.domain) for each in await list_held_deletions(reader, [zone]))
     waits = AwaitRecords.if_unfinished(zone, [*earlier, *(each for each in held if each.key in absent)])
     return Restoration(accepted, [] if release.is_empty else [release], skipped, waits)
+
+
+async def _give_up_forbidden_keys(client: Client, changes: list[Change]) -> tuple[list[Change], list[CommandError]]:
+    """A token of `dns-api up` may delete the record of an update key, but not create one. It gets a hand-written one."""
+    keyed = [each for each in changes if each.old is None and DYNAMIC_LABEL in each.record.meta.labels]
+    try:
+        await check_changes(client, keyed[:1])
+    except Forbidden:
+        keys = {each.record.key for each in keyed}
+        plain = [
+            replace(each, new=_as_hand_written(each.record)) if each.record.key in keys else each for each in changes
+        ]
+        cause = "returns as a hand-written record, because you may not give a record to an update key"
+        return plain, [
+            CommandError(f"{each.record} {cause}", "delete it before the key's next update") for each in keyed
+        ]
+    return changes, []
+
+
+def _as_hand_written(record: Record) -> Record:
+    labels = {name: text for name, text in record.meta.labels.items() if name != DYNAMIC_LABEL}
+    manifest = record.manifest | {"metadata": record.manifest["metadata"] | {"labels": labels}}
+    return replace(record, manifest=manifest).with_annotation(KEY_ANNOTATION, "")
 
 
 def _is_from_earlier_run(record: Record, zone: StoredZone) -> bool:

@@ -24,6 +24,9 @@ class Target:
         first_content: What the RecordSet published when it was created, if `content` is None for that reason.
         adopts: Whether that creation asked to take over existing records.
         is_released: Whether the records have stayed at the provider, so that a new RecordSet must adopt them.
+        has_unknown_origin: Whether that creation is from version 0.2.0, which did not note if it adopted records.
+        is_forced: Whether commands have made all the changes since, although an update key manages the RecordSet.
+        key_name: That update key.
         was_edited: Whether they were changed between `content` and their release.
     """
 
@@ -39,6 +42,9 @@ class Target:
     adopts: bool = False
     is_released: bool = False
     was_edited: bool = False
+    has_unknown_origin: bool = False
+    is_forced: bool = False
+    key_name: str = ""
 
 
 def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
@@ -48,6 +54,10 @@ def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
         if not change.incidental:
             later = targets.get(change.key, Target(keeps_content=True))
             targets[change.key] = (_before_published if change.is_published else _before_unpublished)(change, later)
+    automated = {each.key for each in changes if each.source}
+    for change in (each for each in changes if each.forced and each.key in targets and each.key not in automated):
+        key_name = (change.forced or "").partition("/")[2]
+        targets[change.key] = replace(targets[change.key], is_forced=True, key_name=key_name)
     return targets
 
 
@@ -62,7 +72,10 @@ def _before_published(change: RecordChange, later: Target) -> Target:
     target = replace(target, is_released=is_released, was_edited=later.is_released)
     if change.old is None:
         # The enabling of a RecordSet looks like its creation. In the Zone's namespace, another change tells them apart.
-        return replace(target, is_absent=change.after is not None, first_content=change.new, adopts=bool(change.adopts))
+        target = replace(
+            target, is_absent=change.after is not None, has_unknown_origin=change.after is None and not change.source
+        )
+        return replace(target, first_content=change.new, adopts=bool(change.adopts))
     if change.new is None or change.proxied is not None:
         target = replace(target, proxied=change.proxied)
     return target if change.before is None else _as_declared(target, change.before)

@@ -1,85 +1,84 @@
-"""Taking back one action of a zone's history, while later actions stay.
+"""Taking back one action of the history, in one zone or in all that it has changed, while later actions stay.
 
-Suppose that revision 7 deletes `www` and revision 8 adds `mail`. Undoing 7 brings back `www` and keeps `mail`. If revision
-8 had created `www` with another address instead, the plan would warn that it overwrites that edit.
+Suppose that revision 7 deletes `www` and revision 8 adds `mail`. Undoing 7 brings back `www` and keeps `mail`. This module
+chooses the action and builds the proposal. `reversal.py` decides about the record sets that others have edited since.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+import shlex
+from collections.abc import Container, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
-from controllers.api.action import read_stamp
 from controllers.api.deletion_protection import blocks_record_sets
-from controllers.api.zone_history import RecordChange
-from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
-from dns_api.operations.change.records import Change
+from dns_api.operations.change.proposal import Effect, Proposal
 from dns_api.operations.history.entries import Entry
+from dns_api.operations.history.installation import find_zones_of_action, list_zones_in_history_of
 from dns_api.operations.history.reading import History
+from dns_api.operations.history.release import may_have_adopted
+from dns_api.operations.history.reversal import Reversal, Subject, subject_of
 from dns_api.operations.history.rollback import (
     FIELD_MANAGER,
-    Present,
+    Restoration,
     Restore,
     find_trimmed,
     find_unpublished_edits,
     plan_restoration,
     propose_rollback,
-    read_current_history,
 )
+from dns_api.operations.history.settings import refuse_settings
+from dns_api.operations.history.settling import Settled, action_of, read_latest_action, read_settled
 from dns_api.operations.history.targets import Target, rewind
-from dns_api.operations.output.errors import CommandError, StalePlanError
-from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.history.undo_ids import Undos
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.store import ObjectStatus, Record, blocks_record_changes
-from lib.base.text import format_list
+from dns_api.operations.read.store import Record, blocks_record_changes
+from lib.base.text import format_list, pluralize
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import OwnerName, owner_fqdn
 
 RECORDING_DELAY_S: Final = 0.5
 """How long the manager needs to store a change that DNS does not show. No checksum reveals that such a change is missing."""
-SETTLE_DELAYS_S: Final = (0.5, 0.5, 1, 1, 2, 2, 3, 5, 5, 10)
-_MAX_LISTED: Final = 10
+_MAX_LISTED: Final = 5
 
 
-@dataclass(frozen=True)
-class Undo(Restore):
-    """Take back the entry `revision` of the history. It is 0 for an action that is blocked, and so has no entry yet."""
+async def propose_latest_undo(
+    reader: Reader, key: ObjectKey, name: OwnerName | None = None, unreported: Container[str] = ()
+) -> Proposal:
+    """Propose to take back the latest manual action, or the whole blocked change if that action belongs to it.
 
-    revision: int = 0
-
-    async def write(self, context: WriteContext) -> Wait:
-        try:
-            return await super().write(context)
-        except StalePlanError as error:  # Some writes may have made an entry, which is now the latest one.
-            command = f"dns-api zone undo {self.edits[0].zone.key} --revision {self.revision}"
-            raise StalePlanError(error.problem, "try again", cli_fix=f"retry with `{command}`") from error
-
-
-async def propose_latest_undo(reader: Reader, key: ObjectKey, name: OwnerName | None = None) -> Proposal:
-    """Propose to take back the latest manual action, or the whole blocked change if that action belongs to it."""
-    is_blocked = name is None and blocks_record_changes((await reader.read_zone(key)).manifest)
-    if is_blocked and not _has_action_since_block(await read_current_history(reader.client, key)):
-        return await propose_rollback(reader, key, None)
-
-    def select(history: History) -> Sequence[Entry]:
-        manual = (each for each in reversed(history.entries) if each.is_manual or each.incomplete)
-        latest = next((each for each in manual if name is None or any(step.name == name for step in each.steps)), None)
-        if latest is None:
-            raise CommandError(f"the history of Zone {key} has no edit to undo; see `dns-api zone history {key}`")
-        return [latest]
-
-    # If the latest action is an undo that was interrupted, running the command again must finish that undo.
+    If that action is an undo that has something left to do, or is among `unreported`, propose to finish it instead.
+    """
     await asyncio.sleep(RECORDING_DELAY_S)
-    history = await read_current_history(reader.client, key)
-    (latest,) = select(history)
-    if name is None and latest.action and any(each.author == FIELD_MANAGER or each.user for each in latest.steps):
-        undone = [each for each in history.entries if each.is_manual and latest.action.startswith(_prefix(each.number))]
-        rest = await propose_undo(reader, key, undone[0].number) if undone else Proposal()
-        if not all(step.is_empty for step in rest.steps):
-            return rest
-    return await _propose(reader, key, select, name, is_latest=True)
+    history, unrecorded = await read_latest_action(reader, key, name)
+    zone = await Reader(reader.client, reader.namespace).read_zone(key)
+    if name is None and blocks_record_changes(zone.manifest) and not _has_action_since_block(history):
+        return await propose_rollback(reader, key, None)
+    if unrecorded:
+        return await propose_undo_of_action(reader, unrecorded, key, name)
+
+    manual = (each for each in reversed(history.entries) if each.is_manual or each.incomplete)
+    latest = next((each for each in manual if name is None or any(step.name == name for step in each.steps)), None)
+    if latest is None:
+        raise CommandError(f"the history of Zone {key} has no edit to undo; see `dns-api zone history {key}`")
+    if later := await find_trimmed(reader.client, history, latest.number):
+        problem = f"the latest action, revision {max(later.values())}, is no longer in the history of Zone {key}"
+        raise CommandError(problem, "restore its records from a backup")
+    if latest.id and (undone := _find_undone(key, history, latest)):
+        rest = await propose_undo(reader, key, undone.number, name)
+        if rest.action == latest.id and (latest.id in unreported or not all(step.is_empty for step in rest.steps)):
+            redo = f"To bring the change back afterwards, run `dns-api zone undo --action {latest.id}`."
+            return replace(rest, notes=[*rest.notes, f"This finishes an undo that was interrupted. {redo}"])
+    return await propose_undo(reader, key, latest.number, name)
+
+
+def _find_undone(key: ObjectKey, history: History, undo: Entry) -> Entry | None:
+    return next(
+        (each for each in history.entries if each.is_manual and Undos.of_entry(key, each).include(undo.id)), None
+    )
 
 
 def _has_action_since_block(history: History) -> bool:
@@ -98,161 +97,147 @@ async def propose_undo_of_blocked(reader: Reader, key: ObjectKey) -> Proposal:
     return await propose_rollback(reader, key, None)
 
 
-def _prefix(revision: int) -> str:
-    """Return how the ID of an action starts if the action undoes all of `revision`."""
-    return f"{revision % 16**6:06x}"
-
-
 async def propose_undo(reader: Reader, key: ObjectKey, revision: int, name: OwnerName | None = None) -> Proposal:
     """Propose to take back the action that `revision` belongs to. `name` limits that to the records of one name."""
+    settled = await read_settled(reader, key, partial(_select_revision, key, revision))
+    entry = settled.entries[-1]
+    options = ["--revision", str(entry.number), *(["--name", name] if name else ())]
+    part = await _plan_part(reader, settled, Undos.of_entry(key, entry), name)
+    proposal = _join([part], Undos.of_entry(key, entry), name, [str(key), *options])
+    if entry.id and name is None and (others := await list_zones_in_history_of(reader, entry.id) - {key}):
+        listed = format_list(sorted(each.name for each in others), _MAX_LISTED)
+        note = (
+            f"The action has also changed {listed}. `dns-api zone undo --action {entry.id}` takes it back everywhere."
+        )
+        return replace(proposal, notes=[*proposal.notes, note])
+    return proposal
 
-    def select(history: History) -> Sequence[Entry]:
-        stored = next((each for each in history.revisions if each.number == revision and each.changes), None)
-        if stored is None:
-            problem = "does not exist" if not 0 < revision <= history.latest else "is no longer stored"
-            raise CommandError(f"revision {revision} of Zone {key} {problem}; see `dns-api zone history {key}`")
-        around = [each for each in history.entries if each.first <= revision <= each.number]
-        manual = [each for each in around if each.is_manual and each.action == stored.action]
-        if not manual:
-            source = next((each.source for each in stored.changes if each.source), "dns-api")
-            raise CommandError(f"revision {revision} of Zone {key} was made by {source}", "change that instead")
+
+def _select_revision(key: ObjectKey, revision: int, history: History) -> Sequence[Entry]:
+    stored = next((each for each in history.revisions if each.number == revision), None)
+    if stored is None or not (stored.changes or stored.settings or stored.reverts):
+        problem = "does not exist" if not 0 < revision <= history.latest else "is no longer stored"
+        raise CommandError(f"revision {revision} of Zone {key} {problem}; see `dns-api zone history {key}`")
+    around = [each for each in history.entries if each.first <= revision <= each.number]
+    if manual := [each for each in around if each.is_manual and each.action == stored.action]:
         return manual
+    if stored.reverts:
+        problem = f"revision {revision} of Zone {key} has reverted an edit at the provider, and changed no RecordSet"
+        raise CommandError(problem, "to get those values back, add them to the record")
+    source = next((each.source for each in stored.changes if each.source), "dns-api")
+    raise CommandError(f"revision {revision} of Zone {key} was made by {source}", "change that instead")
 
-    return await _propose(reader, key, select, name)
 
-
-async def propose_undo_of_action(reader: Reader, key: ObjectKey, action: str) -> Proposal:
-    """Like `propose_undo`, for the ID of an action that was just made, and whose revision is therefore not known."""
+async def propose_undo_of_action(
+    reader: Reader, action: str, key: ObjectKey | None = None, name: OwnerName | None = None
+) -> Proposal:
+    """Propose to take back the action with an ID in one zone or, without `key`, in all."""
     await asyncio.sleep(RECORDING_DELAY_S)
-    return await _propose(
-        reader, key, lambda history: [each for each in history.entries if each.action == action], action=action
+    keys, left_out = ([key], []) if key else await find_zones_of_action(reader, action)
+    parts, undos = list[_Part](), Undos.of_action(action)
+    for each in keys:
+        settled = await read_settled(reader, each, lambda history: history.entries_of(action), action)
+        if settled.entries or settled.blocked:
+            parts.append(await _plan_part(reader, settled, undos, name))
+    if not parts:
+        where, listing = (f"Zone {key}", f" {key}") if key else ("the zones that you can read", "")
+        problem = "\n  ".join([f"the history of {where} does not have action {action}", *map(str, left_out)])
+        raise CommandError(problem, cli_fix=f"choose an entry of `dns-api zone history{listing}`")
+    proposal = _join(
+        parts, undos, name, [*([str(key)] if key else ()), "--action", action, *(["--name", name] if name else ())]
+    )
+    title = f"Undo of action {action} in {pluralize(len(parts), 'zone')}" if len(parts) > 1 else proposal.title
+    return replace(proposal, title=title, skipped=[*proposal.skipped, *left_out])
+
+
+@dataclass(frozen=True, slots=True)
+class _Part:
+    """The undo of an action in one zone. `refusals` are about the settings that the action has edited."""
+
+    settled: Settled
+    planned: Restoration
+    skipped: Sequence[CommandError]
+    refusals: Sequence[CommandError]
+
+    @property
+    def has_records(self) -> bool:
+        return bool(self.settled.blocked) or any(each.steps for each in self.settled.entries)
+
+    def describe(self, *, names_zone: bool) -> Iterator[str]:
+        zone = f" of {self.settled.present.zone.domain}" if names_zone else ""
+        for each in self.settled.entries:
+            message = f" ({each.message})" if each.message else ""
+            yield f"Revision {each.number}{zone}, by {each.changed_by}: {each.summary}{message}"
+        yield from self.planned.notes
+
+
+def _join(parts: Sequence[_Part], undos: Undos, name: OwnerName | None, arguments: Sequence[str]) -> Proposal:
+    refusals = [each for part in parts for each in part.refusals]
+    entries, zone = parts[0].settled.entries, parts[0].settled.present.zone
+    if not any(each.has_records for each in parts):
+        older = f"An older entry of `dns-api zone history {zone.key}` can be undone with --revision."
+        raise CommandError("\n  ".join([f"revision {entries[-1].number} cannot be undone", *map(str, refusals), older]))
+    effects = [Effect(each.settled.present.zone, each.planned.changes) for each in parts]
+    released = frozenset(key for each in parts for key in each.planned.released)
+    subject = f"revision {entries[-1].number}" if entries else "the blocked change"
+    return Proposal(
+        [
+            Restore(effects, FIELD_MANAGER, True, released),
+            *(step for each in parts for step in (*each.planned.releases, *each.planned.waits)),
+        ],
+        title=f"Undo of {subject} of {zone.domain}",
+        notes=[text for each in parts for text in each.describe(names_zone=len(parts) > 1)],
+        skipped=[*(each for part in parts for each in part.skipped), *refusals],
+        action=undos.next_id(name, {action for each in parts for action in each.settled.history.actions}),
+        retry_command=shlex.join(["dns-api", "zone", "undo", *arguments]),
     )
 
 
-async def _propose(
-    reader: Reader,
-    key: ObjectKey,
-    select: Callable[[History], Sequence[Entry]],
-    name: OwnerName | None = None,
-    *,
-    action: str | None = None,
-    is_latest: bool = False,
-) -> Proposal:
-    history, entries, present, blocked = await _read_settled(reader, key, select, action)
-    zone = present.zone
-    if not entries and not blocked:
-        raise CommandError(f"the history of Zone {key} does not have that change; see `dns-api zone history {key}`")
-    steps = [step for each in entries for step in each.steps if name in (None, step.name)]
-    number = max((each.number for each in entries), default=0)
-    if name is not None and not steps:
+async def _plan_part(reader: Reader, settled: Settled, undos: Undos, name: OwnerName | None) -> _Part:
+    history, entries, present = settled.history, settled.entries, settled.present
+    zone, number = present.zone, max((each.number for each in entries), default=0)
+    targets, conflicts = _find_targets(settled, undos, name)
+    if name is not None and not (targets or conflicts):
         problem = f"revision {number} did not change {owner_fqdn(name, zone.domain)}"
-        raise CommandError(problem, cli_fix=f"see `dns-api zone history {key} --name {name}`")
+        raise CommandError(problem, cli_fix=f"see `dns-api zone history {zone.key} --name {name}`")
 
-    if is_latest and (later := await find_trimmed(reader.client, history, number)):
-        problem = f"the latest action, revision {max(later.values())}, is no longer in the history of Zone {key}"
-        raise CommandError(problem, "restore its records from a backup")
-
-    targets = {each: target for each, target in blocked.items() if name in (None, present.records[each].name)}
-    targets |= rewind(steps)
     before = min((each.first for each in entries), default=history.latest + 1) - 1
     planned = await plan_restoration(reader, history, present, targets, before)
-    changes, skipped = planned.changes, planned.skipped
+    skipped = list(planned.skipped)
+    for (_, owner, kind), cause in conflicts.items():
+        problem = f"{owner_fqdn(OwnerName(owner), zone.domain)} {kind} is left as it is, because {cause}"
+        command = shlex.join(["dns-api", "zone", "history", str(zone.key), "--name", owner])
+        skipped.append(CommandError(problem, "edit it by hand", cli_fix=f"see `{command}`, and edit it by hand"))
     # Version 0.2.0 did not note which revisions have lost changes.
     is_unmarked = any(each.action is None for each in entries) and await find_trimmed(reader.client, history, before)
     if is_unmarked or any(each.is_trimmed or each.incomplete for each in entries):
-        problem = f"the history lacks some changes of revision {number}"
+        problem = f"the history of {zone.domain} lacks some changes of revision {number}"
         skipped.append(CommandError(problem, "restore those records from a backup"))
-    subject = f"revision {number}" if entries else "the blocked change"
-    return Proposal(
-        [
-            Undo([Effect(zone, changes)], FIELD_MANAGER, True, planned.released, number),
-            *planned.releases,
-            *planned.waits,
-        ],
-        title=f"Undo of {subject} of {zone.domain}",
-        notes=[*(f"Revision {each.number}, by {each.changed_by}: {each.summary}" for each in entries), *planned.notes],
-        warnings=list(_warn_of_later_edits(history, entries, zone, steps, changes)),
-        skipped=skipped,
-        action_prefix=_prefix(number) if name is None else "",
+    settings = [each for entry in entries for each in entry.settings if name is None]
+    return _Part(settled, planned, skipped, list(refuse_settings(settings, zone)))
+
+
+def _find_targets(
+    settled: Settled, undos: Undos, name: OwnerName | None
+) -> tuple[dict[ObjectKey, Target], dict[Subject, str]]:
+    """Return the state to give each RecordSet, and why some record sets are left as they are."""
+    history, present, zone = settled.history, settled.present, settled.present.zone
+    steps = [step for each in settled.entries for step in each.steps if name in (None, step.name)]
+    start, own = min((each.first for each in settled.entries), default=0), {id(each) for each in settled.entries}
+    undone, edited = set[Subject](), set[Subject]()
+    for entry in (each for each in history.entries if each.number >= start and id(each) not in own):
+        (undone if undos.is_in_effect(entry.id, history.actions) else edited).update(map(subject_of, entry.steps))
+    records = present.own
+    unpublished = (records[key] for key in find_unpublished_edits(history, records))
+    edited.update((each.key.namespace, each.name, each.type) for each in unpublished)
+
+    def is_undone(subject: Subject, record: Record | None) -> bool:
+        return subject in undone or (record is not None and undos.is_in_effect(action_of(record), history.actions))
+
+    reversal = Reversal(
+        steps, rewind(steps), records.values(), history.items, is_undone, partial(may_have_adopted, zone)
     )
-
-
-async def _read_settled(
-    reader: Reader, key: ObjectKey, select: Callable[[History], Sequence[Entry]], action: str | None
-) -> tuple[History, Sequence[Entry], Present, dict[ObjectKey, Target]]:
-    """Read the history once the manager has processed all writes of the selected action.
-
-    Undoing an action that is still under way would take back only its first part. The last value has the published state
-    of the RecordSets whose edit or deletion in that action is blocked or rejected.
-    """
-    delays_s = iter(SETTLE_DELAYS_S)
-    while True:
-        history = await read_current_history(reader.client, key)
-        entries = select(history)
-        actions = {action, *(each.action for each in entries)} - {None}
-        keys = (*history.items, *(step.key for each in entries for step in each.steps), key)
-        zone = await Reader(reader.client, reader.namespace).read_zone(key)
-        present = await Present.read(reader.client, zone, {each.namespace for each in keys})
-        written = {name: each for name, each in present.records.items() if _action_of(each, key) in actions}
-        unblocked = [each for each in written.values() if not each.awaits_confirmation]
-        unrecorded = [each for each in unblocked if _is_unrecorded(each, history)]
-        if (unrecorded or any(map(_awaits_provider, unblocked))) and (delay_s := next(delays_s, None)):
-            await asyncio.sleep(delay_s)
-        elif unrecorded:
-            raise CommandError(f"the change to {unrecorded[0]} is still under way", "try again when it is served")
-        else:
-            edits = find_unpublished_edits(history, written)
-            blocked = {name: Target(content) for name, content in edits.items() if content}
-            return history, entries, present, blocked | _find_unpublished_creations(history, written)
-
-
-def _action_of(record: Record, zone: ObjectKey) -> str:
-    stamp = read_stamp(record.meta.annotations)
-    return stamp.action if stamp and record.zone_key == zone else ""
-
-
-def _awaits_provider(record: Record) -> bool:
-    """Return whether the provider has yet to finish a deletion, or to report whether it had records to adopt."""
-    is_adopting = record.adoption is not None and record.meta.generation == 1 and not record.is_rejected
-    return record.meta.deleting or (is_adopting and record.status is not ObjectStatus.LIVE)
-
-
-def _is_unrecorded(record: Record, history: History) -> bool:
-    """Return whether the manager has yet to decide about a RecordSet's latest write."""
-    item = history.items.get(record.key)
-    if record.meta.deleting:
-        return item is not None and not item.deletion_requested and not item.is_held_deletion
-    if item is not None and item.observed_generation == record.meta.generation:
-        return False
-    return not (record.is_rejected or record.status in (ObjectStatus.DISABLED, ObjectStatus.FALLBACK))
-
-
-def _find_unpublished_creations(history: History, written: Mapping[ObjectKey, Record]) -> dict[ObjectKey, Target]:
-    """Return the RecordSets that an action has created in vain. If they stayed, they could take effect later."""
-    created = (name for name, each in written.items() if each.meta.generation == 1 and name not in history.items)
-    return {name: Target(is_absent=True) for name in created}
-
-
-def _warn_of_later_edits(
-    history: History,
-    undone: Sequence[Entry],
-    zone: StoredZone,
-    steps: Sequence[RecordChange],
-    changes: Sequence[Change],
-) -> Iterator[str]:
-    """Yield a warning for each other action that has changed one of the same record sets since."""
-    subjects = {(each.name, each.type) for each in steps}
-    own = {id(step) for each in undone for step in each.steps}
-    positions = {
-        id(step): index for index, step in enumerate(step for each in history.revisions for step in each.changes)
-    }
-    undone_at = {(each.name, each.type): positions.get(id(each), 0) for each in reversed(steps)}
-    overwritten = {(each.record.name, each.record.type) for each in changes}
-    for entry in history.entries:
-        later = [each for each in entry.steps if (each.name, each.type) in subjects and id(each) not in own]
-        later = [each for each in later if positions.get(id(each), -1) > undone_at[each.name, each.type]]
-        if names := {(each.name, each.type): None for each in later if (each.name, each.type) in overwritten}:
-            listed = format_list(
-                [f"{owner_fqdn(OwnerName(name), zone.domain)} {kind}" for name, kind in names], _MAX_LISTED
-            )
-            yield f"revision {entry.number}, by {entry.changed_by}, has changed {listed} since, and the undo overwrites that"
+    targets, conflicts = reversal.plan({each for each in edited if each[0] in present.readable})
+    left_alone = {step.key for step in steps if subject_of(step) in conflicts}
+    blocked = {key: each for key, each in settled.blocked.items() if name in (None, present.records[key].name)}
+    return {key: each for key, each in blocked.items() if key not in left_alone} | targets, conflicts

@@ -21,6 +21,7 @@ from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served
 from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.change.steps import patch_settings
 from dns_api.operations.change.waiting import wait_error
 from dns_api.operations.imports.apply import ImportRecords, import_target
 from dns_api.operations.imports.convergence import Convergence, format_glue, format_header, plan_records
@@ -146,7 +147,7 @@ class BecomePrimary(Step):
         await delete_generated_secret(context.client, self.zone)
 
     async def _set_secondary(self, context: WriteContext, secondary: Manifest | None) -> None:
-        zone = await context.client.patch_merge(ZONES, {"spec": {"secondary": secondary}}, **self.zone.key._asdict())
+        zone = await patch_settings(context.client, ZONES, self.zone.key, {"secondary": secondary}, dry_run=False)
         if problems := await wait_for(context.client, ZONES, [zone], _is_converted, context.timeout_s):
             raise CommandError("\n  ".join(["the conversion is incomplete; convert the zone again", *problems]))
 

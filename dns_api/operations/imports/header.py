@@ -18,6 +18,7 @@ from dns_api.operations.change.diff import Section
 from dns_api.operations.change.proposal import Effect, Step, WriteContext
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.change.steps import patch_settings
 from dns_api.operations.imports.convergence import format_header
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.apex import is_hosted
@@ -73,8 +74,8 @@ class PatchHeader(Step):
     async def _patch(self, client: Client, *, dry_run: bool) -> list[Manifest]:
         if not self.parameters:
             return []
-        patch = {"spec": {"parameters": self.parameters}}
-        return [await client.patch_merge(ZONE_CLASSES, patch, **self.zone.class_key._asdict(), dry_run=dry_run)]
+        spec = {"parameters": self.parameters}
+        return [await patch_settings(client, ZONE_CLASSES, self.zone.class_key, spec, dry_run=dry_run)]
 
 
 def complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:

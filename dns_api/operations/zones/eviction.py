@@ -11,6 +11,7 @@ from controllers.api.group import ZONE_UNITS, ZONES
 from controllers.api.zone import Eviction
 from controllers.api.zone_history import published_content
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change
@@ -137,6 +138,7 @@ async def set_eviction(client: Client, zone: StoredZone, entry: Eviction, *, act
             "metadata": {"resourceVersion": stored["metadata"]["resourceVersion"]},
             "spec": {"evictions": [each.dump() for each in entries] or None},
         }
+        patch = current_action().stamp_patch(patch, stored["metadata"]["generation"], FIELD_MANAGER)
         try:
             stored = await client.patch_merge(ZONES, patch, **key._asdict(), field_manager=FIELD_MANAGER)
         except Conflict:

@@ -12,6 +12,7 @@ from controllers.api.zone import CATALOG_NOT_FOLLOWED, is_following
 from controllers.api.zone_class import parse_zone_class
 from dns_api.operations.change.records import is_served
 from dns_api.operations.change.result import Deed, Result, Status, Verb, done
+from dns_api.operations.change.steps import patch_settings
 from dns_api.operations.output.errors import CommandError, NotInEffectError
 from dns_api.operations.output.notices import inform
 from dns_api.operations.read.conditions import WaitState
@@ -159,7 +160,7 @@ async def set_primaries(
         changes["tsigSecretRef"] = {"name": stored["name"], "revision": stored.get("resourceVersion")}
     if remove_key:
         changes["tsigSecretRef"] = None
-    changed = await client.patch_merge(ZONES, {"spec": {"secondary": changes}}, **zone.key._asdict(), dry_run=dry_run)
+    changed = await patch_settings(client, ZONES, zone.key, {"secondary": changes}, dry_run=dry_run)
     if remove_key and not dry_run:
         await delete_generated_secret(client, zone)
     return changed
@@ -221,8 +222,8 @@ async def _allow_primaries(client: Client, zone: StoredZone, primaries: Sequence
             return
         if not is_dedicated(zone_class, zone.domain):
             raise CommandError(message)
-        patch = {"spec": {"parameters": {"allowedPrimaries": allow_list(primaries)}}}
-        await client.patch_merge(ZONE_CLASSES, patch, **key._asdict(), dry_run=dry_run)
+        spec = {"parameters": {"allowedPrimaries": allow_list(primaries)}}
+        await patch_settings(client, ZONE_CLASSES, key, spec, dry_run=dry_run)
 
 
 def _build_secret(zone: StoredZone, key_text: str) -> Manifest:

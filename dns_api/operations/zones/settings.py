@@ -15,6 +15,7 @@ from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.zone_tree import are_private_servers, declared_reach
 from controllers.audit.settings import find_setting_warnings
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.builder import ApexError, head_from_parameters
 from dns_api.operations.change.checks.records import describe_override
 from dns_api.operations.change.diff import Row, Section, compare_lines
@@ -399,7 +400,7 @@ async def _write_class(client: Client, step: EditClass, *, dry_run: bool) -> Man
         if live["spec"] != step.zone_class["spec"]:
             raise StalePlanError(f"ZoneClass {step.key} changed after the plan was made", "try again")
         with suppress(Conflict):  # Its status is written concurrently.
-            desired = live | {"spec": step.spec}
+            desired = current_action().stamp(live | {"spec": step.spec}, live, FIELD_MANAGER)
             return await client.update(ZONE_CLASSES, desired, dry_run=dry_run, field_manager=FIELD_MANAGER)
 
 

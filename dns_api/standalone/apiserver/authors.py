@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 import logging
+from contextvars import ContextVar
+from typing import Final
+from urllib.parse import unquote
 
 import structlog
 
-from controllers.api.action import notes_in
-from controllers.api.group import CHANGED_BY_ANNOTATION, RECORD_SETS
+from controllers.api.action import MAX_MESSAGE_CHARS, notes_in
+from controllers.api.group import CHANGED_BY_ANNOTATION, RECORD_SETS, ZONES
 from dns_api.standalone.apiserver.request import RequestTarget, UserInfo
 from dns_api.standalone.resource import JsonObject
+from lib.kube.transport import MESSAGE_MARK
 
 log = structlog.get_logger()
 _unfiltered_log = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(logging.INFO))
+_USER_AGENT: Final = ContextVar("user_agent", default="")
+
+
+def note_user_agent(text: str) -> None:
+    """Keep the User-Agent of the current request, because it can have the message of a command."""
+    _USER_AGENT.set(text)
 
 
 def log_change(verb: str, target: RequestTarget, user: UserInfo) -> None:
@@ -23,15 +33,17 @@ def log_change(verb: str, target: RequestTarget, user: UserInfo) -> None:
     if user.is_client:
         kind, namespace, name = target.resource.kind, target.namespace, target.name
         logger = _unfiltered_log if user.is_limited else log
-        logger.info("Object changed", user=user.name, verb=verb, kind=kind, namespace=namespace, name=name)
+        message = unquote(_USER_AGENT.get().partition(MESSAGE_MARK)[2])[:MAX_MESSAGE_CHARS]
+        reason = {"message": message} if message and message.isprintable() else {}
+        logger.info("Object changed", user=user.name, verb=verb, kind=kind, namespace=namespace, name=name, **reason)
 
 
 def record_author(target: RequestTarget, new: JsonObject, old: JsonObject | None, user: UserInfo) -> None:
-    """Make a RecordSet's annotation name the user behind its spec and comment, whatever the request has set it to.
+    """Make the annotation of a RecordSet or a Zone name the user behind its spec and comment, whatever the request has set it to.
 
     It is absent if that was the owner or a controller. `new` must have its own `metadata`, which is changed in place.
     """
-    if target.resource.storage_key != (RECORD_SETS.group, RECORD_SETS.plural):
+    if target.resource.storage_key not in ((RECORD_SETS.group, RECORD_SETS.plural), (ZONES.group, ZONES.plural)):
         return
     metadata = new["metadata"]
     if old is not None and _edited_fields(old["metadata"]) == _edited_fields(metadata):

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 import orjson
 
 from dns_api.standalone.apiserver import delete, patch, read, roles, watch, write
+from dns_api.standalone.apiserver.authors import note_user_agent
 from dns_api.standalone.apiserver.context import ApiContext, WriteResult
 from dns_api.standalone.apiserver.decoding import decode_json, decode_object, decode_yaml, find_duplicate_fields
 from dns_api.standalone.apiserver.encoding import (
@@ -121,6 +122,7 @@ class ResourceHandlers:
             raise method_not_allowed()
         response_format = negotiate(request.accept, parse_include_object(request.query))
         api = self._api if request.user.is_trusted else self._untrusted_api
+        note_user_agent(request.user_agent)
         return await verb(RequestContext(api, request, target, response_format, view))
 
     async def _get(self, context: RequestContext) -> Response:

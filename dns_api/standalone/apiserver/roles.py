@@ -146,7 +146,12 @@ RULES: Final[Mapping[tuple[str, str], Rule]] = {
     ),
     (ENDPOINT_GROUP, "endpointrecordsets"): Rule(_EDIT, metadata=_NOTES | {PTR_ANNOTATION}),
     # A new Zone could have any domain, so it would not be the zone that the scope was meant for.
-    _ZONES: Rule(_ADMIN, _is_zone, frozenset({"create", "delete", "deletecollection"}), _NOTES | _CONFIRMATIONS),
+    _ZONES: Rule(
+        _ADMIN,
+        _is_zone,
+        frozenset({"create", "delete", "deletecollection"}),
+        _NOTES | _CONFIRMATIONS | {ACTION_ANNOTATION},
+    ),
     (GROUP, "recordwithdrawals"): Rule(_ADMIN, _refers_to, metadata=_NOTES | {f"{GROUP}/address"}),
     (GROUP, "recordwithdrawalwaivers"): Rule(_READ, _is_waiver_of),
     # A key can name any Secret of its namespace, and it would outlive the token that created it.

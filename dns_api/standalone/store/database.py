@@ -29,7 +29,7 @@ from lib.base import system
 from lib.base.files import fsync_directory
 from lib.base.paths import exists
 
-FORMAT_VERSION = 2
+FORMAT_VERSION = 3
 """Increase this when earlier builds of the same release would misread the stored objects."""
 OLDEST_FORMAT_VERSION = 2
 """The oldest format that this version can read."""

@@ -74,7 +74,7 @@
       severity: info
     annotations:
       summary: Records at {{ $labels.provider }} are repeatedly being changed outside dns-api.
-      description: Identify and stop the other writer. dns-api reverts each change.
+      description: Identify and stop the other writer. dns-api reverts each change, and `dns-api zone history` shows the lost values.
   - alert: DnsApiChangeBlocked
     expr: max(dns_api_change_guard_held_zones) > 0
     for: 5m

@@ -35,10 +35,6 @@ QUIET_S: Final = 6.0
 KILLED: Final = 137
 
 
-class _KilledError(BaseException):
-    """Ends a command as SIGKILL would. It is no Exception, so that the command cannot handle it."""
-
-
 @dataclass(frozen=True, slots=True)
 class Interruption:
     """What happens when a command has sent a number of writes. Without `action`, the command is killed."""
@@ -165,7 +161,7 @@ class Run:
         try:
             with self._interrupting(interruption):
                 result = self.cluster.run_patiently(*arguments, stdin=stdin)
-        except _KilledError:
+        except faults.CommandKilledError:
             result = Result(KILLED, "", "killed")
             self.world.sleep(0.1)  # Its last request is still on its way.
         self.last_output, self.last_code = result.stdout, result.code
@@ -235,7 +231,7 @@ class Run:
             nonlocal is_due, is_killed
             if is_killed:
                 main.close()
-                raise _KilledError
+                raise faults.CommandKilledError
             process = world.spawn("command", main)
             world.run_until(lambda: process.has_ended or is_due)
             if not process.has_ended:
@@ -244,7 +240,7 @@ class Run:
                 if interruption.action is None:
                     is_killed = True
                     process.kill()
-                    raise _KilledError
+                    raise faults.CommandKilledError
                 with faults.paused(process):
                     interruption.action()
                 world.run_until(lambda: process.has_ended)

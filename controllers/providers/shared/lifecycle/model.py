@@ -117,6 +117,11 @@ class RemoteRecord(Protocol):
     def type(self) -> str: ...
 
 
+def format_found(record: RemoteRecord) -> Sequence[str]:
+    """Return the TTL and the text of each value of a record, if its class has the optional property `lines`."""
+    return getattr(record, "lines", ("? (its provider does not show the value)",))
+
+
 class Listing:
     """The records that were read from the DNS service: the whole zone, or all records at the requested names.
 

@@ -343,7 +343,7 @@ class Lifecycle:
             view, items, self._provider.state_format, self._reporter, self._send, schedule.health.health_of
         )
         store.saved_class = access.settings.saved if access.settings is not None else None
-        events = ZoneEvents(self._context.recorder, view.key)
+        events = ZoneEvents(self._context.recorder, view.key, self._context.reverts.publish)
         acquire = partial(self._owners.acquire, main)
         return Steps(
             self._provider, main, access, store, memory, events, acquire, self._context.now, self._context.is_absent

@@ -24,6 +24,7 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.replacement import replacement_blocked
+from controllers.api.zone_history import Revert
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.batch import Submission, plans_of, select_batches, submit
@@ -32,7 +33,7 @@ from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NOT_DE
 from controllers.providers.shared.lifecycle.events import DELETED as DELETED_EVENT
 from controllers.providers.shared.lifecycle.gate import is_new_cut
 from controllers.providers.shared.lifecycle.holders import Holders
-from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone, format_found
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.peers import share_ttl
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
@@ -493,6 +494,7 @@ class RecordSetSyncer:
         self.backoff.forget_lost_response(plan.key)
         if self.store.was_programmed(plan.item):
             DRIFT_REPAIRS.labels(self.provider.name).inc()
+            self._report_revert(plan)
         if plan.is_orphan:
             cause = "their removal was confirmed" if plan.stands_alone else "a RecordSet of another type replaces them"
             self.events.on_zone(DELETED_EVENT, f"Deleted the orphaned records {plan.key.name}, because {cause}.")
@@ -502,6 +504,17 @@ class RecordSetSyncer:
             # backoff is dropped.
             self.backoff.record(_change_of(plan), Rejection.INEFFECTIVE, NOT_VISIBLE, listing)
         return Result(SUBMITTED, _accepted_state(plan, receipt, listing))
+
+    def _report_revert(self, plan: Plan) -> None:
+        source = plan.item.source
+        found = sorted(line for each in plan.owned for line in format_found(each))
+        # The minimum TTL of a ZoneClass also changes records whose RecordSet has stayed the same.
+        if source.declared_ttl is None or not self.provider.codec.keeps_targets(plan.item, plan.owned) or not found:
+            namespace, name = plan.key
+            revert = Revert(
+                namespace=namespace, record_set=name, name=source.name, type=source.type, found=tuple(found)
+            )
+            self.events.on_revert(revert, plan.item.name)
 
     def _record_rejected(self, plan: Plan, rejection: ChangeRejectedError, listing: Listing) -> Result:
         # This deletion was rejected together with the RecordSet that replaces it. Only that new RecordSet backs off, so

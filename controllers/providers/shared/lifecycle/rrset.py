@@ -15,7 +15,7 @@ from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Ch
 from controllers.providers.shared.lifecycle.protocol import Codec
 from lib.zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, validate_name_length
 from lib.zonemodel.records import MAX_TTL_S, RecordType, body_field, encode_bodies
-from lib.zonemodel.records.rdata import canonical_rdata
+from lib.zonemodel.records.rdata import canonical_rdata, format_rdata
 from lib.zonemodel.records.txt import join_strings
 from ownership.member import Member
 from ownership.policy import Members
@@ -62,6 +62,10 @@ class RRset:
         # A RecordSet owns the record set whose ID it has saved. If someone replaces that record set with an
         # unmanageable one, the suffix changes the ID, so the RecordSet does not own the replacement.
         return f"{self.name}/{self.type}{'/unmanageable' if self.unmanageable else ''}"
+
+    @property
+    def lines(self) -> list[str]:
+        return [f"{self.ttl_s or '-'} {format_rdata(self.type.code, each)}" for each in self.rdatas]
 
     @cached_property
     def values(self) -> tuple[bytes, ...]:

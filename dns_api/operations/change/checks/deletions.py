@@ -104,7 +104,8 @@ async def beyond_undo(evidence: Evidence) -> AsyncIterator[Concern]:
     for effect in evidence.having(Fate.KEPT, Fate.CREATED):
         if not fits_in_history(effect.changes):
             problem = f"this change is too large for the history of {effect.zone.domain}, so it cannot be undone"
-            yield Concern(f"{problem}; save a backup first, or make it in parts")
+            loss = "the earlier entries of that history may be lost too"
+            yield Concern(f"{problem}, and {loss}; save a backup first, or make it in parts", Severity.IRREVERSIBLE)
         hidden = [
             each
             for each in effect.changes
@@ -113,4 +114,4 @@ async def beyond_undo(evidence: Evidence) -> AsyncIterator[Concern]:
         ]
         if hidden:
             cause = "because the history does not keep disabled records outside the Zone's namespace"
-            yield Concern(f"the change to {_list_changes(hidden)} cannot be undone, {cause}")
+            yield Concern(f"the change to {_list_changes(hidden)} cannot be undone, {cause}", Severity.IRREVERSIBLE)

@@ -14,7 +14,7 @@ from controllers.api.zone_history import RecordChange
 from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.history import reading, rollback
-from dns_api.operations.history.entries import format_content, group_entries, select_entries
+from dns_api.operations.history.entries import Entry, EntryFilter, format_content, group_entries
 from dns_api.operations.history.reading import History, read_history
 from dns_api.operations.history.rollback import RollBack, propose_rollback
 from dns_api.operations.history.undo import propose_latest_undo
@@ -191,7 +191,7 @@ async def test_undo_says_so_if_the_history_lacks_the_action_or_a_part(api: FakeA
     publish(api, unit(record_set("a", NEW)), revision(1), revision(2, EDIT), dropped={"trimmed": 2})
     assert describe(await propose_latest_undo(Reader(client, "own"), KEY)) == [
         "change own/a",
-        "skip the history lacks some changes of revision 2; restore those records from a backup",
+        "skip the history of z.test lacks some changes of revision 2; restore those records from a backup",
     ]
     publish(api, unit(record_set("a", NEW)), revision(2, EDIT), revision(3), dropped={"trimmed": 3})
     with pytest.raises(CommandError, match="the latest action, revision 3, is no longer in the history"):
@@ -299,7 +299,7 @@ async def test_history_is_filtered_and_limited(api: FakeApi, run: Run) -> None:
 
 def test_incomplete_revision_matches_any_name() -> None:
     revisions = [revision(1, EDIT), revision(2, incomplete=True)]
-    assert [each.number for each in select_entries(group_entries(revisions), "api")] == [2]
+    assert [each.number for each in EntryFilter("api").select(group_entries(revisions))] == [2]
 
 
 def test_record_set_loses_its_source_only_when_it_is_written_by_hand() -> None:
@@ -327,3 +327,26 @@ async def test_step_that_the_manager_would_reject_is_skipped(
     predicted = Prediction({ObjectKey("shop", "a"): "taken"})
     monkeypatch.setattr(rollback, "predict_changes", AsyncMock(return_value=predicted))
     assert describe(await propose_latest_undo(Reader(client, "own"), KEY)) == ["skip taken"]
+
+
+@pytest.mark.parametrize(
+    ("by", "numbers"),
+    [
+        ("alice", [1, 2]),
+        ("token:ALICE", [1]),
+        ("shop/web", [3]),
+        ("ingress shop/web", [3]),
+        ("router", [4]),
+        ("ali", []),
+    ],
+)
+def test_author_matches_with_or_without_its_kind(by, numbers):
+    authors = [
+        {"user": "token:alice"},
+        {"author": "alice"},
+        {"source": "Ingress shop/web"},
+        {"source": "update-key/router"},
+    ]
+    subject = {"namespace": "own", "record_set": "www", "new": {"name": "www", "type": "A"}}
+    entries = [Entry(number, number, "", [RecordChange(**subject, **each)]) for number, each in enumerate(authors, 1)]
+    assert [each.number for each in EntryFilter(by=by).select(entries)] == numbers

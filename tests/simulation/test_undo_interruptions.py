@@ -1,0 +1,111 @@
+"""An undo takes back the action that the user means, also after a failure and while the manager is away."""
+
+from __future__ import annotations
+
+from itertools import count
+
+import pytest
+
+from tests.simulation.undo_sites import on_call
+from tests.simulator import faults
+from tests.simulator.site import HOSTED
+
+pytestmark = pytest.mark.slow
+OLD, NEW = "192.0.2.11", "192.0.2.2"
+
+
+def test_one_undo_restores_four_zones_at_three_providers_wherever_it_is_killed():
+    with on_call(HOSTED, HOSTED, "route53", "cloudflare", gateway=True) as user:
+        for zone in range(4):
+            user.act(f"record add www.z{zone}.test A {OLD} 192.0.2.77 --ttl 300")
+        user.act(f"record add z2.test TXT 'v=spf1 ip4:{OLD} -all' verification")
+        user.update(0, "acme.app", OLD)
+
+        def answers():
+            addresses = [user.values("www", zone=zone) for zone in range(4)]
+            return addresses, user.values("acme.app"), user.values("@", "TXT", zone=2)
+
+        before = answers()
+        for writes in count(1):
+            replaced = user.run(f"record replace {OLD} {NEW} --force --yes")
+            assert OLD not in str(answers())
+            with faults.kill_command_at_write(user.cluster, writes) as killed:
+                user.follow(replaced.stderr, "zone undo")
+            user.world.sleep(writes % 2 * 120)
+            user.follow(replaced.stderr, "zone undo")
+            assert answers() == before
+            *_, replacement, undo = user.actions()
+            assert [(each["summary"], len(each["zones"])) for each in (replacement, undo)] == [
+                ("Changed 6 record sets", 4)
+            ] * 2
+            if not killed:
+                break
+        assert writes == 7
+
+
+@pytest.fixture
+def user():
+    with on_call() as user:
+        yield user
+
+
+def load(user, size, prefix):
+    text = "".join(f"h{each} 300 A {prefix}.{each + 1}\n" for each in range(size))
+    user.run("zone import - --origin z0.test --apply --yes", stdin=text)
+
+
+def prefixes(user, size):
+    return {address.rpartition(".")[0] for each in range(size) for address in user.values(f"h{each}")}
+
+
+@pytest.mark.parametrize("writes", [1, 40, 80])
+def test_repeating_a_killed_undo_finishes_it_and_one_more_brings_back_all(user, writes):
+    load(user, 80, "198.18.1")
+    load(user, 80, "198.18.2")
+    with faults.kill_command_at_write(user.cluster, writes) as killed:
+        user.run("zone undo z0.test --yes")
+    assert killed
+    user.world.sleep(60)
+    assert "finishes an undo" in user.run("zone undo z0.test --yes").stdout
+    assert prefixes(user, 80) == {"198.18.1"}
+    user.run("zone undo z0.test --yes")
+    assert prefixes(user, 80) == {"198.18.2"}
+
+
+def test_failed_undo_names_a_command_that_is_safe_to_repeat(user):
+    load(user, 3, "198.18.1")
+    load(user, 3, "198.18.2")
+    user.world.sleep(10)
+    user.cluster.remove_managers()
+    failed = user.run("zone undo z0.test --yes --timeout 5s", code=1)
+    user.cluster.restore_managers()
+    for _ in range(2):
+        user.follow(failed.output, "zone undo")
+        assert prefixes(user, 3) == {"198.18.1"}
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [
+        "record set h0.z0.test A 198.51.100.1",
+        "record add new.z0.test A 198.51.100.1",
+        "record delete h0.z0.test A",
+        "record set h0.z0.test A --comment later",
+        "zone set z0.test --negative-ttl 77",
+        "zone grant z0.test blog blog",
+    ],
+)
+def test_undo_does_not_skip_an_edit_that_the_manager_has_not_seen(user, edit):
+    load(user, 1, "198.18.1")
+    user.act(f"record add wanted.z0.test A {OLD}")
+    user.world.sleep(10)
+    user.cluster.remove_managers()
+    user.act(f"{edit} --no-wait")
+    user.run("zone undo z0.test --yes --timeout 5s", code=1)
+    assert "deletionTimestamp" not in user.stored("wanted")["metadata"]
+
+    user.cluster.restore_managers()
+    user.world.sleep(60)
+    result = user.run("zone undo z0.test --yes", code=None)
+    assert result.code == (0 if edit.startswith("record") and "comment" not in edit else 1), result
+    assert (user.values("wanted"), user.values("h0"), user.values("new")) == ({OLD}, {"198.18.1.1"}, set())
