@@ -29,6 +29,7 @@ from bench import (
     everyday,
     features,
     fleet,
+    history,
     memory,
     ownership,
     parsers,
@@ -66,6 +67,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "everyday": everyday,
     "features": features,
     "fleet": fleet,
+    "history": history,
     "memory": memory,
     "ownership": ownership,
     "parsers": parsers,
@@ -103,7 +105,12 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
     parser.add_argument("--seed", type=int, help="For features: the seed of the inputs. Default: a new one.")
     parser.add_argument("--features", dest="titles", nargs="+", help="For features: globs for the titles to run.")
-    parser.add_argument("--zones", type=int, nargs="+", help="For everyday: the numbers of zones. Default: 10 300.")
+    parser.add_argument(
+        "--zones",
+        type=int,
+        nargs="+",
+        help="For everyday: the numbers of zones. history uses the last. Default: 10 300.",
+    )
     parser.add_argument(
         "--seconds",
         type=float,

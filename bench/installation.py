@@ -79,7 +79,7 @@ class Installation:
 
     def add_signed_zones(self, count: int) -> None:
         """Add zones, and wait until their keys, records and PTR records are served."""
-        numbers = self._add_zones(count, "signed", RECORDS_PER_ZONE)
+        numbers = self.add_zones(count, "signed", RECORDS_PER_ZONE)
         self._signed_zones += count
         for number in numbers:
             self._wait_for(domain(number), "DNSKEY")
@@ -90,7 +90,7 @@ class Installation:
 
     def add_zone(self, records: int) -> int:
         """Add an unsigned zone with this many record sets, and return its number when they are served."""
-        return self._add_zones(1, "bench", records)[0]
+        return self.add_zones(1, "bench", records)[0]
 
     def add_record(self, zone_number: int, number: int) -> None:
         """Add a record set, and wait until it is served."""
@@ -130,7 +130,8 @@ class Installation:
     def _start(self, directory: Path) -> StandaloneProcess:
         return self._running.enter_context(run_standalone(directory=directory))
 
-    def _add_zones(self, count: int, class_name: str, records: int) -> range:
+    def add_zones(self, count: int, class_name: str, records: int) -> range:
+        """Add zones with this many record sets each, and return their numbers when they are served."""
         numbers = range(self._next_zone, self._next_zone + count)
         self._next_zone += count
         zones = [zone(number) for number in numbers]

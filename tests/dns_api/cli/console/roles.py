@@ -41,6 +41,8 @@ class Row:
 TABLE: Final = {
     "/": Row(),
     "/doctor": Row(changes="edit", form={"cause": "Loop", "namespace": "{namespace}", "name": "classified"}),
+    "/history": Row(),
+    "/undo": Row(None),  # It needs the ID of an action.
     "/progress": Row(),
     "/trace": Row(),
     "/traffic": Row("owner"),

@@ -29,7 +29,16 @@ from tools.polling import poll_until
 ZONE: Final = "zones/default/example.com"
 SIGNED: Final = "zones/default/signed.example"
 PAGES: Final = (
-    *("", "search?value=192.0.2.10", "zones/new", "servers", "trace", "trace?name=docs.example.org", "traffic"),
+    *(
+        "",
+        "history",
+        "search?value=192.0.2.10",
+        "zones/new",
+        "servers",
+        "trace",
+        "trace?name=docs.example.org",
+        "traffic",
+    ),
     *("trace?name=www.example.com", "doctor", "doctor?dismissed", "keys", "keys?revoke=default/router", "tokens"),
     *(ZONE, f"{ZONE}/record", f"{ZONE}/history", f"{ZONE}/import", f"{ZONE}/keys", f"{ZONE}/dnssec"),
     *(f"{ZONE}/{each}" for each in ("settings", "sources", "sharing", "grants", "delegation", "move", "evictions")),

@@ -297,6 +297,22 @@ async def test_broken_record_is_marked_until_it_is_repaired(user: User, cli: Cli
     await user.sees("Live", "#zone")
 
 
+async def test_history_of_all_zones_undoes_an_action_in_both(user: User, cli: Cli) -> None:
+    other = f"other-{user.domain}"
+    await run(cli, "zone", "create", other)
+    for domain in (user.domain, other):
+        await run(cli, "record", "add", f"db.{domain}", "A", "198.51.100.41")
+    await run(cli, "record", "replace", "198.51.100.41", "198.51.100.42", "--yes", "--message", "<b>OPS-7</b>")
+    await recorded(cli, "OPS-7", 1)
+    await user.page.get_by_role("navigation", name="Main").get_by_role("link", name="History").click()
+    await user.audit("<b>OPS-7</b>")
+    await user.page.get_by_role("row").filter(has_text="OPS-7").get_by_role("link", name="Undo").click()
+    await user.audit("in 2 zones")
+    await user.click("Undo")
+    await user.resolves("db", "198.51.100.41")
+    assert "198.51.100.41" in await run(cli, "record", "list", other)
+
+
 async def test_message_offers_to_undo_the_change(user: User, cli: Cli) -> None:
     for name in ("one", "two"):
         await run(cli, "record", "add", f"{name}.{user.domain}", "A", "192.0.2.8", "--comment", f"Host {name}")

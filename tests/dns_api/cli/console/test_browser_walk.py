@@ -67,7 +67,10 @@ async def test_the_pictures_show_every_page_that_needs_no_special_state() -> Non
     shown = {re.sub("zones/default/[^/]+", "ZONE", each.partition("?")[0]) for each in PAGES}
     routes = {re.sub("zones/{.*}", "ZONE", each[1:]) for each in VIEWS}
     others = "approve backup convert export orphans release retransfer rollback selection undelete undo"
-    assert {each for each in routes - shown if "progress" not in each} == {f"ZONE/{each}" for each in others.split()}
+    assert {each for each in routes - shown if "progress" not in each} == {
+        "undo",
+        *(f"ZONE/{each}" for each in others.split()),
+    }
 
 
 @for_each_role
