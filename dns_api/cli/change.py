@@ -82,7 +82,8 @@ def run_change(
         timeout_s = flags.timeout_s + plan.proposal.delay_s
         context, wait_s = WriteContext(client, timeout_s, line_progress()), timeout_s if flags.wait else None
         result = await carry_out(context, plan, confirmed, wait_s=wait_s, around_wait=with_progress)
-        if result.error and (command := plan.proposal.retry_command):
+        is_final = any(step.shortfall for step in plan.proposal.steps)
+        if result.error and not is_final and (command := plan.proposal.retry_command):
             return replace(result, notes=[*result.notes, f"To finish this, run `{command}`, which is safe to repeat."])
         if advise and not result.error:
             with suppress(KubeError):  # The change is made, even if the advice about it cannot be read.

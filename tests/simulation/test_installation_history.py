@@ -172,3 +172,15 @@ def test_reverted_edit_at_the_provider_keeps_its_value(provider):
         (event,) = (each for each in user.cluster.list(EVENTS) if each["reason"] == "OutsideEditReverted")
         assert ("192.0.2.99" in event["message"], ANCHOR in event["message"]) == (True, False)
         assert "changed no RecordSet" in user.run(f"zone undo z0.test --revision {entry['number']}", code=1).stderr
+
+
+def test_record_set_that_is_created_again_with_other_values_is_no_edit_at_the_provider():
+    with on_call("route53") as user:
+        for address in ("192.0.2.11", "192.0.2.12", "192.0.2.13"):
+            manifest = user.views[0].record_set(Change(PLATFORM, "www", address))
+            user.cluster.apply(manifest)
+            user.views[0].wait_for("www", address)
+            user.world.sleep(120)
+            user.cluster.patch(manifest, {"metadata": {"finalizers": None}})
+            user.cluster.delete(manifest)
+        assert [each for each in user.entries() if each["reverts"]] == []

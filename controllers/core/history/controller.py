@@ -151,7 +151,7 @@ class HistoryRecorder:
             state.first_settings = new
         elif old != new:
             for edit in describe_edits(self._authors, old, new, zone, zone_class):
-                state.add_settings(edit)
+                state.add_settings_edit(edit)
             self._controller.enqueue(zone.key)
 
     def _observe_revert(self, event: tuple[ObjectKey, Revert]) -> None:
@@ -274,7 +274,7 @@ class HistoryRecorder:
             for edit in describe_edits(
                 self._authors, old, new, zone, self._informers.zone_classes.get(class_key_of(zone))
             ):
-                state.add_settings(edit)
+                state.add_settings_edit(edit)
 
     def _is_terminating(self, namespace: str) -> bool:
         meta = self._informers.namespaces.get(ObjectKey("", namespace))

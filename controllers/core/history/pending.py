@@ -138,7 +138,7 @@ class ZoneState:
             batch.closes_at = now + quiet_s
         self._limit()
 
-    def add_settings(self, edit: SettingsEdit) -> None:
+    def add_settings_edit(self, edit: SettingsEdit) -> None:
         """Add an edit as a revision of its own. Without a stamp, it is an action of its own too."""
         action = edit.stamp.action if edit.stamp else self._next_time()
         self._open_batch(action, edit.changes[0].user, edit.stamp).settings = edit.changes

@@ -170,7 +170,7 @@ class Planner:
         spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
         if state.is_released:
             spec["adoption"] = {"enabled": True, "match": "Any" if state.was_edited else "Exact"}
-        labels = dict(state.labels) | ({DYNAMIC_LABEL: "true"} if state.is_forced else {})
+        labels = dict(state.labels) | ({DYNAMIC_LABEL: "true"} if state.key_name else {})
         metadata = key._asdict() | ({"labels": labels} if labels else {})
         manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
         record = _with_notes(Record(manifest, zone.domain), state.notes).with_disabled(state.disabled)

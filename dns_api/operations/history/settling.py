@@ -89,7 +89,9 @@ async def read_latest_action(reader: Reader, key: ObjectKey, name: OwnerName | N
         if waiting is None:
             return history, _find_later_action(edited, history)
     problem = f"the manager has not processed the latest edit of {waiting}, so the history of Zone {key} lacks it"
-    raise CommandError(problem, "try again when the manager runs", cli_fix="see `dns-api doctor`, and try again")
+    raise CommandError(
+        problem, "try again when the manager runs", cli_fix="see `dns-api doctor`, or choose an entry with --revision"
+    )
 
 
 def action_of(record: Record) -> str | None:
@@ -107,10 +109,7 @@ def _is_edited_by_hand(record: Record) -> bool:
 
 
 def _is_unjudged(record: Record, history: History) -> bool:
-    has_verdict = (
-        record.awaits_confirmation if record.meta.deleting else record.conditions.find_current(ConditionType.ACCEPTED)
-    )
-    return not has_verdict and _is_unrecorded(record, history)
+    return record.conditions.find_current(ConditionType.ACCEPTED) is None and _is_unrecorded(record, history)
 
 
 async def _has_unrecorded_settings(reader: Reader, zone: StoredZone, history: History) -> bool:
