@@ -13,6 +13,7 @@ from controllers.api.zone_history import ZONE_HISTORIES, ZoneHistorySpec
 from controllers.runtime.recorder import EVENTS
 from dns_api.cli.console.command import VIEWS
 from tests.simulation.console_pages import request
+from tests.simulation.held_zones import Zone
 from tests.simulation.undo_sites import on_call
 from tests.simulator.site import ANCHOR, HOSTED, PLATFORM, SHOP, Change
 from tests.support.gateway_move import ingress
@@ -174,13 +175,12 @@ def test_reverted_edit_at_the_provider_keeps_its_value(provider):
         assert "changed no RecordSet" in user.run(f"zone undo z0.test --revision {entry['number']}", code=1).stderr
 
 
-def test_record_set_that_is_created_again_with_other_values_is_no_edit_at_the_provider():
+def test_held_deletion_that_is_taken_back_with_other_values_is_no_edit_at_the_provider():
     with on_call("route53") as user:
-        for address in ("192.0.2.11", "192.0.2.12", "192.0.2.13"):
-            manifest = user.views[0].record_set(Change(PLATFORM, "www", address))
-            user.cluster.apply(manifest)
-            user.views[0].wait_for("www", address)
-            user.world.sleep(120)
-            user.cluster.patch(manifest, {"metadata": {"finalizers": None}})
-            user.cluster.delete(manifest)
-        assert [each for each in user.entries() if each["reverts"]] == []
+        zone = Zone(user.cluster, "route53")
+        zone.prune()
+        zone.settle()
+        user.cluster.apply(*(zone.view.record_set(replace(each, value="198.18.9.9")) for each in zone.changes))
+        zone.view.wait_for("h0", "198.18.9.9")
+        zone.settle()
+        assert [each["summary"] for each in user.actions() if "Reverted" in each["summary"]] == []

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason
+from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.batch import History
 from controllers.providers.shared.lifecycle.errors import Rejection
 from controllers.providers.shared.lifecycle.model import Change, Listing
@@ -79,6 +80,7 @@ class ChangeBackoff:
     Attributes:
         postponed_creations: The RecordSets whose new records the last sync could not send, because the service was
             still busy with an earlier change to the zone.
+        planned: Each item as it was when its records were last compared with the service's.
     """
 
     def __init__(self, provider: ApiProvider, clock: Callable[[], float]) -> None:
@@ -90,6 +92,7 @@ class ChangeBackoff:
         self._unserved_since: dict[ObjectKey, float] = {}
         self._lost_until: dict[ObjectKey, float] = {}
         self.postponed_creations: set[ObjectKey] = set()
+        self.planned: dict[ObjectKey, UnitRecordSet] = {}
 
     def hold_back(
         self, plans: Sequence[Plan], listing: Listing, is_propagating: Callable[[ObjectKey], bool] = lambda key: False

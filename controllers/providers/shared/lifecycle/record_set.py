@@ -24,7 +24,7 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.replacement import replacement_blocked
-from controllers.api.zone_history import Revert
+from controllers.api.zone_history import Revert, published_content
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.batch import Submission, plans_of, select_batches, submit
@@ -204,6 +204,9 @@ class RecordSetSyncer:
         await self._save_intents(selected, results, listing)
         submission = await submit(self.backend, self.zone, batches)
         results |= self._record_submission(selected, submission, listing)
+        if is_complete:
+            self.backoff.planned.clear()
+        self.backoff.planned |= {item.key: item.source for item in items}
         if self.importer is not None and (registries := self.importer.parameters.import_registries):
             cleanup = RegistryCleanup(planner, self.backend, registries, self.store.items, self.events)
             await cleanup.run(plans, submission.accepted, is_complete=is_complete)
@@ -493,7 +496,6 @@ class RecordSetSyncer:
     def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:
         self.backoff.forget_lost_response(plan.key)
         if self.store.was_programmed(plan.item):
-            DRIFT_REPAIRS.labels(self.provider.name).inc()
             self._report_revert(plan)
         if plan.is_orphan:
             cause = "their removal was confirmed" if plan.stands_alone else "a RecordSet of another type replaces them"
@@ -507,14 +509,13 @@ class RecordSetSyncer:
 
     def _report_revert(self, plan: Plan) -> None:
         source = plan.item.source
-        found = sorted(line for each in plan.owned for line in format_found(each))
-        # The minimum TTL of a ZoneClass also changes records whose RecordSet has stayed the same.
-        if source.declared_ttl is None or not self.provider.codec.keeps_targets(plan.item, plan.owned) or not found:
-            namespace, name = plan.key
-            revert = Revert(
-                namespace=namespace, record_set=name, name=source.name, type=source.type, found=tuple(found)
-            )
-            self.events.on_revert(revert, plan.item.name)
+        # An item can change without a new generation, if its RecordSet is created again or its minimum TTL is raised.
+        if published_content(self.backoff.planned.get(plan.key, source)) != published_content(source):
+            return
+        DRIFT_REPAIRS.labels(self.provider.name).inc()
+        (namespace, name), found = plan.key, sorted(line for each in plan.owned for line in format_found(each))
+        revert = Revert(namespace=namespace, record_set=name, name=source.name, type=source.type, found=tuple(found))
+        self.events.on_revert(revert, plan.item.name)
 
     def _record_rejected(self, plan: Plan, rejection: ChangeRejectedError, listing: Listing) -> Result:
         # This deletion was rejected together with the RecordSet that replaces it. Only that new RecordSet backs off, so

@@ -105,7 +105,7 @@ def test_confirmed_removal_is_part_of_the_next_edit() -> None:
     confirm(cluster)
     cluster.apply(EDITED_API)
     assert cluster.names == ["api"]
-    assert any(each.endswith("their removal was confirmed.") for each in cluster.messages)
+    assert cluster.messages[-1].endswith("their removal was confirmed.")
 
 
 def test_entry_of_a_removed_orphan_goes_with_the_next_listing() -> None:
