@@ -20,7 +20,9 @@ from pathlib import Path
 from typing import IO, Any
 
 _CONTEXT = multiprocessing.get_context("forkserver")
-_CONTEXT.set_forkserver_preload([__name__, "dns_api.cli.run.up", "dns_api.cli.run.manager", "tools.preload"])
+_CONTEXT.set_forkserver_preload(
+    [__name__, "dns_api.cli.run.up", "dns_api.cli.run.manager", "controllers.providers.hosted.wiring", "tools.preload"]
+)
 
 
 class ForkedCommand:

@@ -280,7 +280,8 @@ def delete_command(
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace, destructive=True)
         flags.require_namespace(zone.manifest, f"zone {zone.domain}")
-        records = await list_records(reader.client, [zone], reader.namespace)
+        listed = await reader.list_record_sets([zone.key])  # The review then finds them in the reader's cache.
+        records = await list_records(reader.client, [zone], reader.namespace, listed)
         proposal = await propose_deletion(
             reader.client, zone, records, keep_records=keep_records, force=force, revoke=revoke
         )

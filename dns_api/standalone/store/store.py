@@ -115,7 +115,7 @@ class Store:
         self._locks: WeakValueDictionary[Key, asyncio.Lock] = WeakValueDictionary()  # Unused locks are discarded.
         self._listeners: list[Listener] = []
         self._subscriptions: defaultdict[tuple[str, str], list[Subscription]] = defaultdict(list)
-        self._pending_commits: dict[int, asyncio.Future[Record]] = {}
+        self._pending_commits: dict[int, list[asyncio.Future[CommitError | None]]] = {}
         self._next_version = self.version + 1
         self._events_since_compaction = 0
         self._bytes_since_compaction = 0
@@ -236,21 +236,28 @@ class Store:
 
     async def flush(self) -> None:
         """Wait until every change submitted before this call is visible or has failed."""
-        pending = list(self._pending_commits.values())
-        if pending:
-            await asyncio.wait(pending)
+        if self._pending_commits:
+            await self._wait_for_commit(next(reversed(self._pending_commits)))  # Commits keep their order.
 
     async def _submit(self, event: Event) -> Record:
-        version = self._next_version
         self._next_version += 1
-        future: asyncio.Future[Record] = asyncio.get_running_loop().create_future()
-        self._pending_commits[version] = future
+        self._pending_commits[event.version] = []
         self._committer.submit(event)
         try:
-            return await asyncio.shield(future)
+            failure = await self._wait_for_commit(event.version)
         except asyncio.CancelledError:
-            await asyncio.wait([future])  # Keep the caller's lock until the change is visible.
+            if event.version in self._pending_commits:
+                await self._wait_for_commit(event.version)  # Keep the caller's lock until the change is visible.
             raise
+        if failure is not None:
+            raise failure
+        return event.record
+
+    def _wait_for_commit(self, version: int) -> asyncio.Future[CommitError | None]:
+        """Return a future for the end of a pending commit. Each waiter has its own, and so cancels no other."""
+        future: asyncio.Future[CommitError | None] = asyncio.get_running_loop().create_future()
+        self._pending_commits[version].append(future)
+        return future
 
     # Events
 
@@ -281,11 +288,9 @@ class Store:
         for event in batch:
             if failure is None:
                 self._apply(event)
-            waiter = self._pending_commits.pop(event.record.version)
-            if failure is None:
-                waiter.set_result(event.record)
-            else:
-                waiter.set_exception(failure)
+            for waiter in self._pending_commits.pop(event.version):
+                if not waiter.cancelled():
+                    waiter.set_result(failure)
         self._compact_when_due()
 
     def _compact_when_due(self) -> None:

@@ -29,7 +29,7 @@ from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
 from controllers.providers.hosted.config import HostedConfig, Intervals
 from controllers.providers.hosted.contract import provider_manifest
-from controllers.providers.hosted.registration import lead
+from controllers.providers.hosted.wiring import lead
 from controllers.providers.hosted.zoneunit.view import HostedInformers
 from controllers.providers.registration import ProviderContext
 from controllers.providers.shared.context import SharedInformers

@@ -312,7 +312,7 @@ def provider_context(client: Client) -> ProviderContext:
 async def test_probe_clock_is_shared_across_terms_but_not_managers(monkeypatch: pytest.MonkeyPatch) -> None:
     plan, clocks = ProbePlan(DOMAIN, servers=(Server("pod", ()),)), list[str]()
     probers: list[Prober] = []
-    monkeypatch.setattr("controllers.providers.hosted.registration.lead", lambda *args: probers.append(args[2]))
+    monkeypatch.setattr("controllers.providers.hosted.wiring.lead", lambda *args: probers.append(args[2]))
     async with Client(ClientConfig("http://127.0.0.1:9"), field_manager="test") as client:
         attached, other = (enable_hosted(HostedConfig("dns")).attach(provider_context(client)) for _ in range(2))
         for each in (attached, attached, other):
