@@ -1,6 +1,6 @@
 """Whether the memory of `dns-api up` levels off while records are edited and Ingresses come and go.
 
-The zone keeps its size. Each round edits a few records, creates Ingresses with names that were never used, and deletes
+The zone keeps its size. Each round edits a few records at once, creates Ingresses with names that were never used, and deletes
 those of an earlier round. Caches and histories fill up at first, so the target is for the second half of the run.
 """
 
@@ -59,10 +59,10 @@ async def _run_round(up: StandaloneProcess, client: Client, number: int) -> None
             name = f"app-{ingress - LIVE_INGRESSES}"
             wait_for_answer(up.dns_port, f"{name}.{workload.domain(0)}", _TARGET, timeout_s=_TIMEOUT_S)
             await client.delete(INGRESSES, name=name, namespace=workload.NAMESPACE)
-    for edit in range(number * EDITS_PER_ROUND, (number + 1) * EDITS_PER_ROUND):
-        record, address = edit % ZONE_SIZE, f"198.51.100.{edit // ZONE_SIZE % 250 + 1}"
-        await workload.edit_record(client, 0, record, address)
-    wait_for_answer(up.dns_port, f"host-{record}.{workload.domain(0)}", address, timeout_s=_TIMEOUT_S)
+    first, address = number * EDITS_PER_ROUND, f"198.51.100.{number * EDITS_PER_ROUND // ZONE_SIZE % 250 + 1}"
+    records = [edit % ZONE_SIZE for edit in range(first, first + EDITS_PER_ROUND)]
+    await asyncio.gather(*(workload.edit_record(client, 0, record, address) for record in records))
+    wait_for_answer(up.dns_port, f"host-{records[-1]}.{workload.domain(0)}", address, timeout_s=_TIMEOUT_S)
 
 
 def _build_ingress(number: int) -> dict[str, Any]:

@@ -27,7 +27,7 @@ from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
 from dns_api.cli.flags import BooleanFlagCommand, as_usage_error, parse_listen_address
 from dns_api.cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from dns_api.cli.run.manager_options import ProviderFactory, with_manager_options
-from dns_api.cli.run.process import flatten_exceptions, tune_gc
+from dns_api.cli.run.process import flatten_exceptions, share_one_heap, tune_gc
 from lib.base.event_loop import run_event_loop
 from lib.kube.client import Client
 from lib.kube.config import connect
@@ -122,6 +122,7 @@ def manager_command(
     metrics = None if metrics_listen is None else parse_listen_address(metrics_listen, "--metrics-listen")
     try:
         client = connect(kubeconfig, field_manager="dns-api")
+        share_one_heap()
         tune_gc()
         run_event_loop(_run(client, config, metrics))
     except (KubeError, MetricsListenError, ExceptionGroup) as error:

@@ -21,7 +21,7 @@ from dns_api.cli.run.config_file import ConfigFileCommand, ConfigOption, config_
 from dns_api.cli.run.dyndns_options import DyndnsOptions
 from dns_api.cli.run.help_sections import HelpAllOption, format_sections
 from dns_api.cli.run.manager_options import UP_DEFAULT_PROVIDERS, ProviderFactory, with_up_options
-from dns_api.cli.run.process import flatten_exceptions, tune_gc
+from dns_api.cli.run.process import flatten_exceptions, share_one_heap, tune_gc
 from dns_api.cli.run.server import ServerOptions
 from dns_api.cli.run.up_dns import DnsOptions, EarlyStart
 from dns_api.standalone.apiserver.server import ListenError as ApiListenError
@@ -259,6 +259,7 @@ async def _check_zone_edit(client: Client, old: Manifest, new: Manifest) -> list
 def _run(settings: _Settings, reloader: _Reloader, early: EarlyStart | None) -> None:
     config, dns_options = settings.config, settings.dns
 
+    share_one_heap()
     terminal = Terminal(sys.stdout)
     try:
         if early is not None and early.take_over(dns_options):
