@@ -445,9 +445,10 @@ def find_plain_edits(inputs: ZoneInputs, composition: Composition) -> dict[int, 
     needs no reconcile. Other changes, such as a deletion or a new part, take several reconciles.
     """
     edits = {}
+    desired = composition.parts or {}
     for unit in inputs.units:
-        spec = (composition.parts or {}).get(unit.spec.part, unit.spec)
-        if spec.record_sets != unit.spec.record_sets and _is_plain_edit(unit.spec, spec):
+        spec = desired.get(unit.spec.part, unit.spec)
+        if spec is not unit.spec and spec.record_sets != unit.spec.record_sets and _is_plain_edit(unit.spec, spec):
             edits[spec.part] = spec
     return edits
 

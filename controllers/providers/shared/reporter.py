@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from operator import attrgetter
 from typing import Any, Final
 
 from controllers.api.condition import (
@@ -224,7 +225,7 @@ class StatusReporter:
         if error := earlier_errors().message:
             result = replace(result, programmed=condition_false(Reason.RECONCILE_ERROR, error))
         state, now = self._get_state(zone), self._context.now()
-        current = [self.get_status(part) for part in parts]
+        current = list(map(self.get_status if zone in self._written else attrgetter("status"), parts))
         expired = {delay for delay, delay_s in self._delays_s.items() if delay_s <= 0}
         expired |= {delay for delay, since in state.delayed_since.items() if now - since >= self._delays_s[delay]}
         update = state.update = compute_statuses(

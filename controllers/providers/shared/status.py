@@ -214,10 +214,12 @@ def compute_statuses(
     total = ConditionAggregator()
     total.add(None, zone.programmed)
     pending = []
+    converged = previous.converged if previous is not None else {}
     for inputs in zip(parts, current, map(tuple, items), map(tuple, results), strict=True):
         unit, status, part_items, part_results = inputs
-        if previous is not None and previous.converged.get(unit.spec.part) == inputs:
-            update.converged[unit.spec.part], update.statuses[unit.spec.part] = inputs, status
+        number = unit.spec.part
+        if converged.get(number) == inputs:
+            update.converged[number], update.statuses[number] = inputs, status
             total.targets += len(part_items)
             continue
         pending.append(inputs)

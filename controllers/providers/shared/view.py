@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
+from operator import attrgetter
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false, condition_unknown
@@ -24,6 +25,7 @@ from controllers.providers.shared.zoneclass_rules import (
     is_managed_class,
 )
 from lib.base.fairness import TimeSlice
+from lib.base.identity_map import IdentityMap
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn
 
@@ -48,7 +50,7 @@ class ZoneUnitView:
 def gather_zone_unit(context: ControllerContext, key: ObjectKey) -> ZoneUnitView:
     """Read a zone's inputs from the informer caches. `parts` is empty if it has no ZoneUnit."""
     units = context.informers.zone_units.by_index(ZONE_INDEX, key)
-    parts = tuple(sorted(units, key=lambda unit: unit.spec.part))
+    parts = tuple(sorted(units, key=attrgetter("spec.part")))
     zone_class = get_zone_class(context, parts[0]) if parts else None
     return ZoneUnitView(
         key=key,
@@ -176,11 +178,14 @@ class ItemCache[ItemT: ZoneUnitItem]:
     def __init__(self, convert: Callable[[UnitRecordSet, Fqdn], ItemT]) -> None:
         self._convert = convert
         self._parts: dict[str, tuple[int, tuple[ItemT, ...]]] = {}
+        self._latest: IdentityMap[ZoneUnit, tuple[ItemT, ...]] = IdentityMap()
 
     def get_items(self, parts: Iterable[ZoneUnit]) -> tuple[tuple[ItemT, ...], ...]:
         """Return the converted items by part, reusing the objects for unchanged items."""
-        self._parts = {part.meta.uid: self._get_part(part) for part in parts}
-        return tuple(items for _, items in self._parts.values())
+        self._latest = self._latest.updated(parts, self._get_part)
+        if len(self._parts) != len(self._latest.values):
+            self._parts = {part.meta.uid: self._parts[part.meta.uid] for part in self._latest.values}
+        return self._latest.results
 
     async def warm(self, parts: Iterable[ZoneUnit]) -> None:
         """Fill the cache before `get_items` is called, pausing between parts to let other tasks run.
@@ -190,14 +195,15 @@ class ItemCache[ItemT: ZoneUnitItem]:
         """
         time_slice = TimeSlice()
         for part in parts:
-            self._parts[part.meta.uid] = self._get_part(part)
+            self._get_part(part)
             await time_slice.yield_if_spent()
 
-    def _get_part(self, part: ZoneUnit) -> tuple[int, tuple[ItemT, ...]]:
+    def _get_part(self, part: ZoneUnit) -> tuple[ItemT, ...]:
         generation, items = self._parts.get(part.meta.uid, (-1, ()))
         if generation != part.meta.generation:
             items = self._convert_part(part, items)
-        return part.meta.generation, items
+            self._parts[part.meta.uid] = part.meta.generation, items
+        return items
 
     def _convert_part(self, part: ZoneUnit, previous: tuple[ItemT, ...]) -> tuple[ItemT, ...]:
         cached = {item.key: item for item in previous}

@@ -31,6 +31,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotEntry,
 )
 from controllers.providers.shared.dangling import DANGLING_TARGET, PublishedRecord, find_dangling
+from lib.base.identity_map import IdentityMap
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn, OwnerName
 from lib.zonemodel.records import RecordType
@@ -296,25 +297,29 @@ def _published_records(published: SnapshotEntries, restrictions: Restrictions) -
         yield PublishedRecord(name, RecordType.A, None)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, eq=False)
 class _CachedPart:
     """The items of a ZoneUnit part with their share of a SnapshotContent."""
 
     items: DesiredRecordSets
     names: frozenset[str]
-    dispositions: tuple[Disposition, ...]
+    dispositions: tuple[Disposition, ...] = ()
+
+    @classmethod
+    def scan(cls, items: DesiredRecordSets) -> _CachedPart:
+        return cls(items, _owner_names(items))
 
     def items_at(self, names: set[str]) -> DesiredRecordSets:
         return tuple(item for item in self.items if item.record_key.name in names)
 
-    def with_dispositions(self, names: set[str], rebuilt: tuple[Disposition, ...]) -> _CachedPart:
-        """Return a copy that has the `rebuilt` dispositions for `items_at(names)`."""
+    def set_dispositions(self, names: set[str], rebuilt: tuple[Disposition, ...]) -> None:
+        """Store the `rebuilt` dispositions for `items_at(names)`."""
         if len(rebuilt) == len(self.items):
-            return replace(self, dispositions=rebuilt)
+            self.dispositions = rebuilt
+            return
         updates = iter(rebuilt)
         pairs = zip(self.items, self.dispositions, strict=True)
-        merged = tuple(next(updates) if item.record_key.name in names else old for item, old in pairs)
-        return replace(self, dispositions=merged)
+        self.dispositions = tuple(next(updates) if item.record_key.name in names else old for item, old in pairs)
 
 
 class ContentCache:
@@ -326,54 +331,41 @@ class ContentCache:
     def __init__(self, restrictions: Restrictions) -> None:
         self.restrictions = restrictions
         self._content = SnapshotContent({}, ())
-        self._parts: list[_CachedPart] = []
+        self._parts: IdentityMap[DesiredRecordSets, _CachedPart] = IdentityMap()
         self._published: SnapshotEntries | None = None
         self._held_names: set[str] = set()  # The names whose content depends on the published entries.
 
     def update(self, parts: tuple[DesiredRecordSets, ...], published: SnapshotEntries) -> SnapshotContent:
         """Return the same content as `build_content`. If no entry has changed, `entries` is the same object as before."""
-        if self._is_current(parts, published):
+        cached = self._parts.updated(parts, _CachedPart.scan)
+        if cached is self._parts and (not self._held_names or published is self._published):
             return self._content
 
-        cached = self._look_up(parts)
-        changed_items = self._items_of_changed_parts(parts)
+        # An edited part is both removed and added.
+        kept = set(self._parts.results).intersection(cached.results)
+        changed_items = [
+            item for part in (*self._parts.results, *cached.results) if part not in kept for item in part.items
+        ]
         dirty_names = self._held_names | _owner_names(changed_items)
         # A name can have items in several parts, and must be rebuilt from all of them.
-        affected = [index for index, part in enumerate(cached) if not dirty_names.isdisjoint(part.names)]
-        selected = [cached[index].items_at(dirty_names) for index in affected]
+        affected = [part for part in cached.results if not dirty_names.isdisjoint(part.names)]
+        selected = [part.items_at(dirty_names) for part in affected]
         rebuilt = build_content(selected, published, self.restrictions)
         rebuilt_items = list(chain.from_iterable(selected))
 
         entries = self._merge_entries(changed_items + rebuilt_items, rebuilt.entries)
-        for index, dispositions in zip(affected, rebuilt.dispositions, strict=True):
-            cached[index] = cached[index].with_dispositions(dirty_names, dispositions)
+        for part, dispositions in zip(affected, rebuilt.dispositions, strict=True):
+            part.set_dispositions(dirty_names, dispositions)
         self._parts = cached
         self._published = published
         self._held_names = {item.record_key.name for item in rebuilt_items if self.restrictions.keeps_published(item)}
         self._content = SnapshotContent(
             entries,
-            dispositions=tuple(part.dispositions for part in self._parts),
+            dispositions=tuple([part.dispositions for part in cached.results]),
             blockers=rebuilt.blockers,  # A name with a blocker is held, so all of them were rebuilt.
-            names=tuple(part.names for part in self._parts),
+            names=tuple([part.names for part in cached.results]),
         )
         return self._content
-
-    def _is_current(self, parts: tuple[DesiredRecordSets, ...], published: SnapshotEntries) -> bool:
-        if self._held_names and published is not self._published:
-            return False
-        return [id(items) for items in parts] == [id(part.items) for part in self._parts]
-
-    def _look_up(self, parts: tuple[DesiredRecordSets, ...]) -> list[_CachedPart]:
-        """Return the cached form of each part. A new part has no dispositions yet."""
-        known = {id(part.items): part for part in self._parts}
-        return [known.get(id(items)) or _CachedPart(items, _owner_names(items), ()) for items in parts]
-
-    def _items_of_changed_parts(self, parts: tuple[DesiredRecordSets, ...]) -> list[DesiredRecordSet]:
-        """Return the items of the parts that were added or removed. An edited part is both."""
-        old = {id(part.items): part.items for part in self._parts}
-        new = {id(items): items for items in parts}
-        changed = old.keys() ^ new.keys()
-        return [item for part_id, items in (old | new).items() if part_id in changed for item in items]
 
     def _merge_entries(self, dirty_items: Iterable[DesiredRecordSet], rebuilt: SnapshotEntries) -> SnapshotEntries:
         """Return the previous entries, with `rebuilt` in place of those that `dirty_items` had."""

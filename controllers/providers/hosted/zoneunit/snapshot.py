@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from controllers.api.condition import ConditionResult
 from controllers.api.routing import ROUTING, WeightedRouting, build_policy, parse_routing
 from controllers.api.zone_unit import UnitRecordSet
+from lib.base.identity_map import IdentityMap
 from lib.base.model import encode_canonical
 from lib.base.overlay import OverlayDict
 from lib.kube.objects import ObjectKey, ObjectMeta
@@ -70,15 +71,11 @@ class NameCache:
 
     def __init__(self, select: Callable[[DesiredRecordSet], str | None]) -> None:
         self._select = select
-        self._parts: tuple[DesiredRecordSets, ...] = ()
-        self._names: list[frozenset[str]] = []
+        self._names: IdentityMap[DesiredRecordSets, frozenset[str]] = IdentityMap()
 
-    def get(self, parts: tuple[DesiredRecordSets, ...]) -> list[frozenset[str]]:
-        # The cache holds on to the parts, so that no other object can get their IDs.
-        known = dict(zip(map(id, self._parts), self._names, strict=True))
-        self._names = [known[id(items)] if id(items) in known else self._scan(items) for items in parts]
-        self._parts = parts
-        return self._names
+    def get(self, parts: tuple[DesiredRecordSets, ...]) -> tuple[frozenset[str], ...]:
+        self._names = self._names.updated(parts, self._scan)
+        return self._names.results
 
     def _scan(self, items: DesiredRecordSets) -> frozenset[str]:
         return frozenset(filter(None, map(self._select, items))) or _NO_NAMES

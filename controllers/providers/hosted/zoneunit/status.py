@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import Final
 
 from controllers.api.condition import (
@@ -207,7 +208,7 @@ def build_item_results(
     history: SnapshotHistory,
     rollout: RolloutStatus,
     decision: PublishDecision,
-) -> list[list[ItemResult]]:
+) -> Sequence[Sequence[ItemResult]]:
     """Return the RecordSet results, grouped by ZoneUnit part."""
     if _is_staged(publication):
         return _blocked_results(parts, AWAITING_CUT, published=False)
@@ -220,11 +221,17 @@ def build_item_results(
     )
     pending = _pending_names(content, history, rollout)
     return [
-        [SERVED] * len(items)
+        _all_served(len(items))
         if pending is not None and pending.isdisjoint(names) and dispositions.count(Disposition.SERVED) == len(items)
         else [evaluator.evaluate(item, disposition) for item, disposition in zip(items, dispositions, strict=True)]
         for items, dispositions, names in zip(parts, content.dispositions, content.names, strict=True)
     ]
+
+
+@lru_cache(maxsize=32)
+def _all_served(count: int) -> tuple[ItemResult, ...]:
+    """Return the results of a finished part. They are the same object each time, so the reporter compares them at once."""
+    return (SERVED,) * count
 
 
 def _is_staged(publication: PublishResult) -> bool:

@@ -35,6 +35,7 @@ from controllers.providers.shared.health.selection import OtherFamily, Selection
 from controllers.providers.shared.status import ItemHealth, ItemResult, ZoneUnitItem
 from controllers.runtime.controller import Channel
 from controllers.runtime.recorder import EventRecorder, EventType
+from lib.base.identity_map import IdentityMap
 from lib.kube.objects import ObjectKey, ObjectReference
 from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import RecordType
@@ -121,7 +122,7 @@ class ZoneHealth[ItemT: ZoneUnitItem]:
         self._provider = provider
         self._recorder = recorder
         self._codec = codec
-        self._parts: list[_Part[ItemT]] = []
+        self._parts: IdentityMap[tuple[ItemT, ...], _Part[ItemT]] = IdentityMap()
         self._items: dict[ObjectKey, _CheckedItem[ItemT]] = {}
         self._stale: set[ObjectKey] = set()
         self.revision = 0
@@ -137,13 +138,13 @@ class ZoneHealth[ItemT: ZoneUnitItem]:
         """
         domain = Fqdn(zone.domain_name)
         self._class_namespace = zone.zone_class_ref.namespace
-        if [id(items) for items in parts] != [id(part.declared) for part in self._parts]:
-            known = {id(part.declared): part for part in self._parts}
-            self._parts = [known.get(id(items)) or _scan(items) for items in parts]
+        scanned = self._parts.updated(parts, _scan)
+        if scanned is not self._parts:
+            self._parts = scanned
             self._update_checks(statuses)
         while self._stale:
             self._refresh(self._items[self._stale.pop()], domain)
-        return tuple(self._selected_items(part) if part.checked else part.declared for part in self._parts)
+        return tuple(self._selected_items(part) if part.checked else part.declared for part in scanned.results)
 
     def health_of(self, key: ObjectKey) -> ItemHealth | None:
         """Return an item's health as of the last call to `select`, or None if the item has no health check."""
@@ -156,7 +157,7 @@ class ZoneHealth[ItemT: ZoneUnitItem]:
         `results` must have the same parts and items, in the same order, as the last call to `select`.
         """
         reported = list(results)
-        for number, part in enumerate(self._parts):
+        for number, part in enumerate(self._parts.results):
             if part.checked:
                 reported[number] = part_results = list(results[number])
                 for index in part.checked:
@@ -177,11 +178,13 @@ class ZoneHealth[ItemT: ZoneUnitItem]:
         }
 
     def close(self) -> None:
-        self._parts = []
+        self._parts = IdentityMap()
         self._update_checks(())
 
     def _update_checks(self, statuses: Iterable[ZoneUnitStatus]) -> None:
-        declared = {part.declared[index].key: part.declared[index] for part in self._parts for index in part.checked}
+        declared = {
+            part.declared[index].key: part.declared[index] for part in self._parts.results for index in part.checked
+        }
         previous = self._items
         self._items = {key: item for key, item in previous.items() if declared.get(key) is item.declared}
         added = [item for key, item in declared.items() if key not in self._items]
