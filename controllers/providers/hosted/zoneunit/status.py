@@ -223,7 +223,7 @@ def build_item_results(
     return [
         _all_served(len(items))
         if pending is not None and pending.isdisjoint(names) and dispositions.count(Disposition.SERVED) == len(items)
-        else [evaluator.evaluate(item, disposition) for item, disposition in zip(items, dispositions, strict=True)]
+        else tuple(map(evaluator.evaluate, items, dispositions, strict=True))
         for items, dispositions, names in zip(parts, content.dispositions, content.names, strict=True)
     ]
 
