@@ -16,15 +16,16 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import accumulate, takewhile
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, NamedTuple
 
+import orjson
 from pydantic import Field
 
 from controllers.api.group import GROUP, VERSION
 from controllers.api.zone_settings import SettingChange, Settings
 from controllers.api.zone_unit import UnitRecordSet, part_name
 from lib.base.model import Model, encode_canonical
-from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef, share_text
 from lib.zonemodel.records import BODY_FIELDS
 
 ZONE_HISTORIES: Final = ResourceRef(GROUP, VERSION, "zonehistories", "ZoneHistory")
@@ -295,11 +296,20 @@ def _encode(revisions: Sequence[Revision]) -> list[bytes]:
     return [encode_canonical(each.dump()) + b"\n" for each in revisions]
 
 
+class _Change(NamedTuple):
+    """What trimming reads of one change, and the change as JSON. Decoded, a full log takes eight times its size."""
+
+    key: ObjectKey
+    tenant: str
+    source: str | None
+    text: bytes
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class _Entry:
     """The unit of trimming: either the automated or the manual changes of one namespace in one revision.
 
-    `positions` are the indexes of the changes in the revision, and `text` has the changes as JSON. A revision's settings
+    `positions` are the indexes of the changes in the revision, and `texts` has each as JSON. A revision's settings
     and its reverts are entries too, whose position is the name of that field. They have a share of their own, with
     an empty `namespace`, and no rollback needs them.
     """
@@ -308,7 +318,11 @@ class _Entry:
     namespace: str
     is_automated: bool
     positions: Sequence[int | str]
-    text: bytes
+    texts: Sequence[bytes]
+
+    @property
+    def text(self) -> bytes:
+        return b"[%s]" % b",".join(self.texts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -352,9 +366,14 @@ class _Log:
             self._trim_size(1 - _FILL * MAX_STORED_BYTES / len(text), _compressed_sizes)
         return text
 
+    def _take_revisions(self) -> list[dict[str, Any]]:
+        """Parse the lines and release them. `_drop` builds the new ones."""
+        lines, self._lines = self._lines, []
+        return _parse_with_sources(lines)
+
     def _trim_count(self, excess: int) -> None:
         """Drop entries until `excess` revisions have no changes left."""
-        revisions = _parse_with_sources(self._lines)
+        revisions = self._take_revisions()
         candidates = _rank(_entries_of(revisions), lambda entries: [1] * len(entries))
         remaining = Counter(each.entry.number for each in candidates)
         victims = []
@@ -369,7 +388,7 @@ class _Log:
 
     def _trim_size(self, fraction: float, measure: _Measure) -> None:
         """Drop about `fraction` of the log, and at least one entry."""
-        revisions = _parse_with_sources(self._lines)
+        revisions = self._take_revisions()
         candidates = _rank(_entries_of(revisions), measure)
         excess = fraction * sum(each.cost for each in candidates)
         victims: list[_Entry] = []
@@ -416,7 +435,7 @@ class _Log:
         for revision in revisions:
             number = revision["number"]
             changes = [each for position, each in enumerate(revision["changes"]) if (number, position) not in omitted]
-            changes = [each for each in changes if number > self.dropped.get(_tenant_of(each), 0)]
+            changes = [each for each in changes if number > self.dropped.get(each.tenant, 0)]
             stops_rollbacks = revision.get("incomplete") and kept
             rest = {name: value for name, value in revision.items() if (number, name) not in omitted}
             if changes or stops_rollbacks or not rest.keys().isdisjoint(_OTHER_PARTS):
@@ -426,7 +445,7 @@ class _Log:
         kept = [each | {"trimmed": True} if each.get("action") in shortened else each for each in kept]
         if marker := self._mark_start(revisions, kept):
             kept.insert(0, marker)
-        self._lines = [encode_canonical(revision) + b"\n" for revision in kept]
+        self._lines = list(map(_encode_parsed, kept))
         self._forget_old_drops(kept)
 
     def _mark_start(
@@ -458,28 +477,31 @@ class _Log:
             del self.dropped[namespace]
 
 
-def _tenant_of(change: Mapping[str, Any]) -> str:
-    return str(change.get("tenant") or change["namespace"])
-
-
-def _key_of(change: Mapping[str, Any]) -> ObjectKey:
-    return ObjectKey(change["namespace"], change["recordSet"])
+def _encode_parsed(revision: Mapping[str, Any]) -> bytes:
+    changes = [orjson.Fragment(each.text) for each in revision["changes"]]
+    return encode_canonical({**revision, "changes": changes}) + b"\n"
 
 
 def _parse_with_sources(lines: Sequence[bytes]) -> list[dict[str, Any]]:
-    """Parse revisions, and give each deletion without a source the source of the RecordSet's previous change.
+    """Parse revisions to dicts with `_Change`s, and give each deletion without a source that of its previous change.
 
     A RecordSet may be gone before its deletion is recorded. Once the previous change is dropped, that deletion would
     look like a manual one, and a rollback would bring back the source's record.
     """
-    revisions = [json.loads(line) for line in lines]
-    sources: dict[ObjectKey, str | None] = {}
-    for change in (change for revision in revisions for change in revision["changes"]):
-        key = _key_of(change)
-        if not change.get("new") and "subject" not in change and "forced" not in change and sources.get(key):
-            change.setdefault("source", sources[key])
-        sources[key] = change.get("source")
-    return revisions
+    latest: dict[ObjectKey, _Change] = {}
+
+    def parse(change: dict[str, Any]) -> _Change:
+        key = ObjectKey(change["namespace"], change["recordSet"])
+        previous = latest.get(key)
+        is_deletion = not change.get("new") and "subject" not in change and "forced" not in change
+        if is_deletion and previous is not None and previous.source:
+            change.setdefault("source", previous.source)
+        tenant = share_text(str(change.get("tenant") or change["namespace"]))
+        shared_key = key if previous is None else previous.key
+        latest[key] = _Change(shared_key, tenant, change.get("source"), encode_canonical(change))
+        return latest[key]
+
+    return [revision | {"changes": list(map(parse, revision["changes"]))} for revision in map(json.loads, lines)]
 
 
 def _find_takeovers(revisions: Sequence[Mapping[str, Any]]) -> Iterator[tuple[int, ObjectKey]]:
@@ -487,10 +509,9 @@ def _find_takeovers(revisions: Sequence[Mapping[str, Any]]) -> Iterator[tuple[in
     is_manual: dict[ObjectKey, bool] = {}
     for revision in revisions:
         for change in revision["changes"]:
-            key = _key_of(change)
-            if change.get("source") and is_manual.get(key):
-                yield revision["number"], key
-            is_manual[key] = not change.get("source")
+            if change.source and is_manual.get(change.key):
+                yield revision["number"], change.key
+            is_manual[change.key] = not change.source
 
 
 def _entries_of(revisions: Sequence[Mapping[str, Any]]) -> Iterator[_Entry]:
@@ -502,22 +523,22 @@ def _entries_of(revisions: Sequence[Mapping[str, Any]]) -> Iterator[_Entry]:
     counts as manual too, because a rollback to the edit restores the old content of that change.
     """
     takeovers = set(_find_takeovers(revisions))
-    edited = {_key_of(each) for revision in revisions for each in revision["changes"] if not each.get("source")}
+    edited = {each.key for revision in revisions for each in revision["changes"] if not each.source}
     next_sources: dict[ObjectKey, str | None] = {}
     for revision in reversed(revisions):
         changes, groups = revision["changes"], defaultdict(list)
         for position, change in enumerate(changes):
-            key, source = _key_of(change), change.get("source")
+            key, source = change.key, change.source
             ends_series = key in edited and not next_sources.get(key)
             starts_series = (revision["number"], key) in takeovers
             is_automated = bool(source) and not starts_series and not ends_series
-            groups[_tenant_of(change), is_automated].append(position)
+            groups[change.tenant, is_automated].append(position)
             next_sources[key] = source
         for (namespace, is_automated), positions in groups.items():
-            text = encode_canonical([changes[each] for each in positions])
-            yield _Entry(revision["number"], namespace, is_automated, positions, text)
+            texts = [changes[each].text for each in positions]
+            yield _Entry(revision["number"], namespace, is_automated, positions, texts)
         for name in filter(revision.get, _OTHER_PARTS):
-            yield _Entry(revision["number"], "", name == "reverts", [name], encode_canonical(revision[name]))
+            yield _Entry(revision["number"], "", name == "reverts", [name], [encode_canonical(revision[name])])
 
 
 def _rank(newest_first: Iterable[_Entry], measure: _Measure) -> list[_Candidate]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import tracemalloc
 
 import pytest
 
@@ -205,3 +206,24 @@ def test_reading_trims_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
     recent = history(3).model_copy(update={"archived": 2})
     assert numbers(recent.with_archive(history(1, 2)), "owner") == [1, 2, 3]
+
+
+def test_trimming_does_not_decode_the_records_of_the_whole_log_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    content = {"name": "host", "type": "A", "ttl": 60, "a": {"addresses": ["192.0.2.1"]}}
+    changes = tuple(
+        RecordChange(namespace="shop", record_set=f"r{each}", old=content, new=content) for each in range(20)
+    )
+    revisions = [Revision(number=number, time="", changes=changes) for number in range(1, 101)]
+    spec = ZoneHistorySpec().extend(revisions, 0)
+    log_bytes = sum(map(len, spec._lines()))
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 90)
+
+    tracemalloc.start()
+    try:
+        trimmed = spec.extend([], 0)
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+
+    assert trimmed.decode() == revisions[10:]
+    assert peak_bytes < 5 * log_bytes
