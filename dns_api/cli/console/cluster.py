@@ -34,7 +34,7 @@ from dns_api.operations.read.orphans import tracked_places
 from dns_api.operations.read.pause import read_pause
 from dns_api.operations.read.published import secondary_status
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.selection import ListRequest, in_zones
+from dns_api.operations.read.selection import ListRequest, Selection, in_zones
 from dns_api.operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from dns_api.operations.read.switches import describe_denied_checks, find_disabled_providers
 from dns_api.operations.read.views import list_other_views
@@ -89,6 +89,10 @@ class Cluster(Reader):
 
     async def compute[Result](self, work: Callable[[], Result]) -> Result:
         return await asyncio.to_thread(work)
+
+    def _select(self, listed: list[Manifest], where: Selection, requests: Sequence[ListRequest], /) -> list[Manifest]:
+        # Every page of a zone lists its cached RecordSets, and checking each again would be most of the page's cost.
+        return listed if where.is_applied_by(requests) else super()._select(listed, where, requests)
 
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
         running = {request for request, (_, task) in self._watches.items() if not task.done()}
@@ -229,9 +233,14 @@ class Cluster(Reader):
 
     async def records(self, *zones: StoredZone) -> list[Record]:
         """Return the records in DNS order. An unchanged one stays the same object, with all that it has cached."""
+        records = await self.peek_records(zones)
+        self._records = _subject_of(zones), records
+        return records
+
+    async def peek_records(self, zones: Sequence[StoredZone]) -> list[Record]:
+        """Like `records`, but keep the cache for the Zone that the user is working on. A trace visits other Zones too."""
         listed = await self.list_record_sets([each.key for each in zones])
-        subject = [(each.key, each.domain) for each in zones]
-        previous = self._records[1] if self._records[0] == subject else []
+        previous = self._records[1] if self._records[0] == _subject_of(zones) else []
         kept = _select_unchanged(previous, listed)
         others = [each for each in listed if id(each) not in kept]
         earlier = {each.key: each for each in previous if id(each.manifest) not in kept}
@@ -239,11 +248,13 @@ class Cluster(Reader):
         if any(each.is_held_deletion for each in fresh):
             existing = {each.key for each in kept.values()}
             fresh = [each for each in fresh if each.key not in existing]
-        records = _merge(
+        return _merge(
             list(kept.values()), [earlier[each.key] if earlier.get(each.key) == each else each for each in fresh]
         )
-        self._records = subject, records
-        return records
+
+
+def _subject_of(zones: Sequence[StoredZone]) -> list[tuple[ObjectKey, str]]:
+    return [(each.key, each.domain) for each in zones]
 
 
 def _select_unchanged(records: Sequence[Record], listed: Sequence[Manifest]) -> dict[int, Record]:

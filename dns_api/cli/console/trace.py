@@ -13,6 +13,6 @@ async def trace(request: Request) -> Page:
         return Page("trace")
     wanted = TraceRequest(text, request.field("type"), system_namespace=cluster.system_namespace)
     try:
-        return Page("trace", trace=await trace_name(cluster, wanted))
+        return Page("trace", trace=await trace_name(cluster, wanted, read_records=cluster.peek_records))
     except InputError as error:
         return Page("trace", 422, errors={error.field: error.plain})

@@ -60,6 +60,8 @@ class ZoneRecords:
         for above in reversed(ancestors(name)):
             if dname := self.find(above, "DNAME"):
                 return [dname]
+        if own := self.published(name):
+            return own  # The tree is needed only to find a wildcard, and building it reads every record's status.
         if self._tree is None:
             servers = (each.rstrip(".").lower() for each in self.zone.status.name_servers)
             names = [*filter(self.published, self._by_name), *servers]

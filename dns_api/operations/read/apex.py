@@ -121,8 +121,9 @@ def build_apex_records(
         ApexRecord(zone, APEX, "SOA", soa.ttl, (start,)),
         ApexRecord(zone, APEX, "NS", soa.ttl if soa.ns_ttl is None else soa.ns_ttl, servers),
     ]
-    replaced = published_by_key(records)
-    for key, glue in build_glue(header, zone.class_key).items():
+    all_glue = build_glue(header, zone.class_key)
+    replaced = published_by_key([each for each in records if (each.name, each.type) in all_glue])
+    for key, glue in all_glue.items():
         if key not in replaced:
             found.append(ApexRecord(zone, glue.name, glue.type, glue.ttl, glue.values))
     return found

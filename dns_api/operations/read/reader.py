@@ -81,9 +81,13 @@ class Reader:
             for request in requests:
                 listed += await self._send(request)
         except BadRequest:  # Kubernetes 1.30 has no selectable fields by default, and older CRDs declare none.
-            listed = await self._send(full)
-        selected = list(filter(where.matches, listed) if where.fields else listed)
+            listed, requests = await self._send(full), [full]
+        selected = self._select(listed, where, requests)
         return in_list_order(selected) if len(requests) > 1 else selected
+
+    def _select(self, listed: list[Manifest], where: Selection, _requests: Sequence[ListRequest], /) -> list[Manifest]:
+        """Return the selected objects among the results of the requests."""
+        return list(filter(where.matches, listed)) if where.fields else listed
 
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
         """Return whether a cache makes it cheaper to filter the `full` list than to send `requests`."""

@@ -46,11 +46,22 @@ class Selection:
             return [ListRequest(ref, namespace, search=search)]
         return [ListRequest(ref, namespace, ",".join(each), search) for each in product(*terms)]
 
+    def is_applied_by(self, requests: Iterable[ListRequest]) -> bool:
+        """Return whether the API server returns only selected objects for `requests`, so that none needs `matches`."""
+        if not self.fields:
+            return True
+        values = (value for permitted in self.fields.values() for value in permitted)
+        return all(request.field_selector for request in requests) and not _has_selector_syntax(values)
+
     def matches(self, obj: Mapping[str, Any]) -> bool:
         return all(field_text(obj, path) in values for path, values in self.fields.items())
 
 
 EVERYTHING: Final = Selection()
+
+
+def _has_selector_syntax(values: Iterable[str]) -> bool:
+    return any(char in value for value in values for char in ",=\\")
 
 
 def named(names: Iterable[str]) -> Selection:
@@ -71,8 +82,7 @@ def in_zones(zones: Iterable[ObjectKey]) -> Selection:
 def at_names(zones: Collection[ObjectKey], names: Collection[str]) -> Selection:
     """Select the RecordSets of `in_zones` that have one of the relative `names`, or all if that is cheaper."""
     selected = in_zones(zones)
-    has_selector_syntax = any(char in name for name in names for char in ",=\\")
-    if has_selector_syntax or len(zones) * len(names) > MAX_REQUESTS:
+    if _has_selector_syntax(names) or len(zones) * len(names) > MAX_REQUESTS:
         return selected
     return Selection({**selected.fields, "spec.name": set(names)})
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
 from dns_api.operations.diagnose.finding import Finding, Status
@@ -16,11 +16,15 @@ from dns_api.operations.read.store import Record, is_refused, list_records
 from lib.kube.errors import Forbidden
 from lib.zonemodel.name import is_at_or_below, with_ancestors
 
+RecordReader = Callable[[Sequence[StoredZone]], Awaitable[list[Record]]]
+"""Returns the records of Zones in DNS order. The console passes one that reuses the records of its pages."""
+
 
 class KnownZones:
     """Reads Zones with their records, and passes them to an observer. Methods raise KubeError, but not Forbidden."""
 
-    def __init__(self, reader: Reader, observer: Observer) -> None:
+    def __init__(self, reader: Reader, observer: Observer, read_records: RecordReader | None = None) -> None:
+        self._read_records = read_records or self._read_anew
         self.observer = observer
         self.zones: list[StoredZone] = []
         self.records: list[Record] = []
@@ -69,13 +73,16 @@ class KnownZones:
         self.observer.finder.set_zones(self.zones, self.records)
 
     async def _list_records(self, zones: Sequence[StoredZone]) -> list[Record]:
-        reader = self._reader
         try:
-            listed = await reader.list_record_sets([each.key for each in zones])
+            return await self._read_records(zones)
         except Forbidden:
-            message = f"you cannot list RecordSets in namespace {reader.namespace}, so owners are not shown"
+            message = f"you cannot list RecordSets in namespace {self._reader.namespace}, so owners are not shown"
             self.notes = [Finding(Status.NOTE, message)]
             return []
+
+    async def _read_anew(self, zones: Sequence[StoredZone]) -> list[Record]:
+        reader = self._reader
+        listed = await reader.list_record_sets([each.key for each in zones])
         return await list_records(reader.client, zones, reader.namespace, listed)
 
 

@@ -22,7 +22,7 @@ from dns_api.operations.diagnose.directory import Directory, owner_of
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.observation import Lookup
 from dns_api.operations.diagnose.observer import Observer
-from dns_api.operations.diagnose.trace.known import KnownZones
+from dns_api.operations.diagnose.trace.known import KnownZones, RecordReader
 from dns_api.operations.diagnose.trace.names import NameWalker
 from dns_api.operations.diagnose.trace.result import Path, Trace, Use
 from dns_api.operations.diagnose.trace.sources import find_decisions, find_requests
@@ -68,7 +68,13 @@ class TraceRequest:
     system_namespace: str = NAMESPACE
 
 
-async def trace_name(reader: Reader, request: TraceRequest, on_progress: ProgressCallback = ignore_progress) -> Trace:
+async def trace_name(
+    reader: Reader,
+    request: TraceRequest,
+    on_progress: ProgressCallback = ignore_progress,
+    *,
+    read_records: RecordReader | None = None,
+) -> Trace:
     """Trace a name. The queries end within TIME_LIMIT_S. Raises InputError, or KubeError other than Forbidden."""
     text, usual_kind = _extract_host(request.text.strip())
     address, name = _parse_address(text), _parse_name(text)
@@ -76,7 +82,7 @@ async def trace_name(reader: Reader, request: TraceRequest, on_progress: Progres
     observer = await Observer.open(
         reader, request.system_namespace, (), (), resolvers=request.resolvers, on_progress=on_progress
     )
-    known = KnownZones(reader, observer)
+    known = KnownZones(reader, observer, read_records)
     if request.zone:
         await known.add([await get_zone(reader.client, request.zone, reader.namespace, partial=True)])
     # Any zone can use an address or have a short name. What a confined user may see depends on all their zones.
