@@ -249,8 +249,11 @@ def edit_repeatedly(view: View, namespace: str, label: str, count: int) -> int:
 
 
 def test_rollback_with_a_full_history(view: View, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 8)
     cluster, console = view.cluster, Console(view)
+    cluster.world.sleep(5)
+    stored = cluster.user.run(read_history(cluster.client, ObjectKey(PLATFORM, view.name))).revisions
+    settings = sum(bool(each.settings) for each in stored)  # They have a share of their own.
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 8 + settings)
     good = edit_repeatedly(view, PLATFORM, "www", 2) - 1
     edit_repeatedly(view, SHOP, "pay", 8)
 

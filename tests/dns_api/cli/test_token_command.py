@@ -84,7 +84,7 @@ def test_token_for_a_share_of_a_zone(
     listed = bob.ok("record", "list", served_zone)
     assert ("192.0.2.1" in listed, "private" in listed) == (True, False)
     assert "ask its owner" in bob.fails("zone", "history", served_zone)
-    assert authors(cli, served_zone) == ["dns-api-record", "token:bob"]
+    assert authors(cli, served_zone) == ["dns-api-apply", "dns-api-record", "token:bob"]
 
     wanted = record_set("shop2")
     wanted["spec"]["zoneRef"]["namespace"] = namespace
