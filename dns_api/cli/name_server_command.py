@@ -34,6 +34,7 @@ from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import WriteContext
 from dns_api.operations.change.result import Deed, Result, Verb, done, failure, join_results
 from dns_api.operations.change.review import Plan, review
+from dns_api.operations.change.setting import ListMode
 from dns_api.operations.change.waiting import with_progress
 from dns_api.operations.input.values import parse_name
 from dns_api.operations.output.errors import CommandError
@@ -42,7 +43,6 @@ from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.name_servers import list_joined_servers, list_name_servers
 from dns_api.operations.read.reader import CachingReader
 from dns_api.operations.zones.name_servers import NameServerEdit, propose_name_server_edit
-from dns_api.operations.zones.setting import ListMode
 from lib.base.address import join_host_port
 from lib.kube.client import Client
 from lib.kube.errors import KubeError

@@ -18,6 +18,7 @@ from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES
 from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal
 from dns_api.operations.change.records import ADDRESSES, Change, check_changes
+from dns_api.operations.change.setting import NAME_SERVERS, normalize
 from dns_api.operations.change.steps import AwaitRecords, WriteRecords
 from dns_api.operations.input.networks import Address, Network, address_of_name, networks_in
 from dns_api.operations.input.routing import POLICIES, listed_values, members_of, routing_of
@@ -31,7 +32,6 @@ from dns_api.operations.read.search import networks_of, overlaps
 from dns_api.operations.read.store import ObjectStatus, Record, group_by_zone, list_records, relative_name
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.records.editor import ZoneEditor
-from dns_api.operations.zones.setting import NAME_SERVERS, normalize
 from dns_api.operations.zones.settings import EditClass, HeaderChange, plan_zone, propose_settings
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client

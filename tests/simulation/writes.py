@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import ADDRESS_LABEL, address_label
+from dns_api.operations.change.action import as_one_action
 from tests.dns_api.cli.command import Result, load_command
 from tests.ownership.master_files import TEXT
 from tests.readme.shell import code_blocks, read_section
@@ -26,6 +27,7 @@ from tests.support.objects import PROVIDER, manifest, record_set, to_yaml
 
 HOSTED: Final = "--provider hosted --name-server ns.example.net"
 HEAD: Final = "@ 60 SOA ns.example.net. admin 5 36000 600 864000 60\n@ 60 NS ns.example.net.\n"
+ACTION: Final = "0123456789ab"
 _WITHOUT_NAMESPACE: Final = ("token", "name-server", "ownership", "restore", "backup", "uninstall")
 
 
@@ -109,6 +111,11 @@ def add_withdrawal(site: Site) -> None:
 
 def settle(site: Site) -> None:
     site.cluster.world.sleep(10)
+
+
+def add_as_action(site: Site) -> None:
+    with as_one_action(ACTION):
+        site.ok("record add new.{z} A 192.0.2.2")
 
 
 def offer_ds(site: Site) -> None:
@@ -325,6 +332,15 @@ ROWS: Final = (
         has_zone=False,
     ),
     Row("undo", "zone undo {z} --revision 1 --yes", "/undo", {"revision": "1"}, [settle], GONE, has_undo=True),
+    Row(
+        "undo everywhere",
+        f"zone undo --action {ACTION} --yes",
+        "//undo",
+        {"action": ACTION},
+        [add_as_action, settle],
+        {"new.{z} A": ""},
+        has_undo=True,
+    ),
     Row("rollback", "zone rollback {z} --to 0 --yes", "/rollback", {"to": "0"}, [settle], GONE, has_undo=True),
     Row("confirm", "zone confirm {z} --yes", "/approve", {}, [block_a_deletion], GONE),
     Row(

@@ -16,6 +16,7 @@ from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.settings import read_own_zone, review_settings
 from dns_api.operations.change.result import done
+from dns_api.operations.change.setting import DNSSEC
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.dnssec_keys import (
@@ -27,7 +28,6 @@ from dns_api.operations.zones.dnssec_keys import (
     propose_rollover,
 )
 from dns_api.operations.zones.parent import has_automatic_delegation
-from dns_api.operations.zones.setting import DNSSEC
 from lib.kube.objects import ObjectKey
 
 

@@ -25,6 +25,7 @@ from dns_api.cli.console.permissions import PermissionCache, Permissions, descri
 from dns_api.cli.console.proxy import Proxy, has_user_headers
 from dns_api.cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, matches
 from dns_api.cli.console.wording import in_words, person, prose, subject_name, without_reason
+from dns_api.operations.change.setting import SOA_SETTINGS
 from dns_api.operations.diagnose.doctor.storage import find_storage_problem
 from dns_api.operations.diagnose.health import PROVIDER_OFF
 from dns_api.operations.output.errors import CommandError, format_api_error
@@ -36,7 +37,6 @@ from dns_api.operations.read.published import is_secondary_or_catalog, secondary
 from dns_api.operations.read.reader import is_partial
 from dns_api.operations.read.store import summarize_status
 from dns_api.operations.read.views import server_group_of
-from dns_api.operations.zones.setting import SOA_SETTINGS
 from dns_api.standalone.tokens import name_of_token
 from dns_api.standalone.up.console_login import Login, LoginStore
 from lib.base.http_server import HttpLimits, is_trusted_host

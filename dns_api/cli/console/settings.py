@@ -16,6 +16,7 @@ from dns_api.operations.backup.archive import encode_backup
 from dns_api.operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
 from dns_api.operations.change.result import done
 from dns_api.operations.change.revocation import Revocation
+from dns_api.operations.change.setting import DNSSEC, NAME_SERVERS, Edits, ListMode, normalize, settings_of
 from dns_api.operations.input import reach
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
@@ -24,7 +25,6 @@ from dns_api.operations.read.store import describe_delegation
 from dns_api.operations.zones import sharing
 from dns_api.operations.zones.deletion import Deletion, Erasure, kept_credentials, propose_deletion
 from dns_api.operations.zones.parent import TTL_FIELD, propose_delegation
-from dns_api.operations.zones.setting import DNSSEC, NAME_SERVERS, Edits, ListMode, normalize, settings_of
 from dns_api.operations.zones.settings import (
     edit_classes,
     propose_settings,

@@ -24,6 +24,7 @@ from dns_api.operations.change.proposal import Proposal, Step, join_proposals
 from dns_api.operations.change.records import is_served
 from dns_api.operations.change.result import Result
 from dns_api.operations.change.review import Plan
+from dns_api.operations.change.setting import DNSSEC
 from dns_api.operations.change.steps import AwaitZone
 from dns_api.operations.input.reach import format_reach, parse_reach
 from dns_api.operations.input.values import InputError, parse_domain
@@ -41,7 +42,6 @@ from dns_api.operations.zones.deletion import Deletion, Erasure, kept_credential
 from dns_api.operations.zones.lifecycle import ZoneRequest, is_requested_zone, parse_provider
 from dns_api.operations.zones.reverse import describe_forward_zones
 from dns_api.operations.zones.secondary import describe_transfer, with_primaries
-from dns_api.operations.zones.setting import DNSSEC
 from dns_api.operations.zones.settings import edit_classes, is_disabling, is_signed, propose_settings
 from dns_api.operations.zones.split import TakeRecords, with_parents_records
 from dns_api.operations.zones.undelete import propose_cancellation

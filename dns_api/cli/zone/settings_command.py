@@ -23,6 +23,18 @@ from dns_api.cli.zone.views_command import source_rows
 from dns_api.operations.change.proposal import Proposal, join_proposals
 from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import Plan
+from dns_api.operations.change.setting import (
+    CHANGE_GUARD,
+    DNSSEC,
+    GUARD_MIN_RECORDS,
+    NAME_SERVERS,
+    NONE,
+    SETTINGS,
+    Edits,
+    ListMode,
+    normalize,
+    settings_of,
+)
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.diagnose.health import read_health
 from dns_api.operations.history.settings import propose_patch
@@ -48,18 +60,6 @@ from dns_api.operations.read.store import (
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.zones.parent import has_automatic_delegation, propose_delegation
 from dns_api.operations.zones.reverse import build_reverse_patch, describe_forward_zones, format_forward_zones
-from dns_api.operations.zones.setting import (
-    CHANGE_GUARD,
-    DNSSEC,
-    GUARD_MIN_RECORDS,
-    NAME_SERVERS,
-    NONE,
-    SETTINGS,
-    Edits,
-    ListMode,
-    normalize,
-    settings_of,
-)
 from dns_api.operations.zones.settings import (
     SYSTEM_NAMESPACE,
     EditClass,

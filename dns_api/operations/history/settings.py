@@ -15,11 +15,7 @@ from controllers.api.zone import AllowedRecordSets, ZoneSpec
 from controllers.api.zone_settings import SettingChange, compare_settings, is_withheld, read_zone_settings
 from dns_api.operations.change.diff import Row
 from dns_api.operations.change.proposal import Proposal
-from dns_api.operations.change.steps import PatchZone
-from dns_api.operations.input.values import DEFAULT, InputError
-from dns_api.operations.output.errors import CommandError
-from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.zones.setting import (
+from dns_api.operations.change.setting import (
     DELETION_PROTECTION,
     DNSSEC,
     NONE,
@@ -29,6 +25,10 @@ from dns_api.operations.zones.setting import (
     edit_spec,
     normalize,
 )
+from dns_api.operations.change.steps import PatchZone
+from dns_api.operations.input.values import DEFAULT, InputError
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.objects import StoredZone
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
 

@@ -140,9 +140,9 @@ async def propose_undo_of_action(
         if settled.entries or settled.blocked:
             parts.append(await _plan_part(reader, settled, undos, name))
     if not parts:
-        where, listing = (f"Zone {key}", f" {key}") if key else ("the zones that you can read", "")
+        where = f"Zone {key}" if key else "the zones that you can read"
         problem = "\n  ".join([f"the history of {where} does not have action {action}", *map(str, left_out)])
-        raise CommandError(problem, cli_fix=f"choose an entry of `dns-api zone history{listing}`")
+        raise CommandError(problem, cli_fix="choose an action of `dns-api zone history`")
     proposal = _join(
         parts, undos, name, [*([str(key)] if key else ()), "--action", action, *(["--name", name] if name else ())]
     )

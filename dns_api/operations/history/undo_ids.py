@@ -16,6 +16,7 @@ from typing import Final, Self
 
 from dns_api.operations.history.entries import Entry
 from dns_api.standalone.up.instances import state_directory
+from lib.base.paths import exists
 from lib.kube.objects import ObjectKey
 
 _FAMILY_DIGITS: Final = 8
@@ -64,7 +65,7 @@ class UnreportedUndos:
 
     def __contains__(self, action: object) -> bool:
         with suppress(OSError, RuntimeError):
-            return _path_of(str(action)).exists()
+            return exists(_path_of(str(action)))
         return False
 
     def add(self, action: str) -> None:

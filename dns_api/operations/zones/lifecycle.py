@@ -23,6 +23,7 @@ from dns_api.operations.change.builder import (
     build_zone_manifests,
     zone_object_name,
 )
+from dns_api.operations.change.setting import NAME_SERVERS, edit_spec, validate_hosted
 from dns_api.operations.input.values import REVERSE_SUFFIXES
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.connection import RFC2136
@@ -38,7 +39,6 @@ from dns_api.operations.read.switches import require_provider
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.zones.connection import Connection, build_connected_class, delete_connection, store_connection
 from dns_api.operations.zones.primaries import allow_list, find_disallowed, parse_primaries
-from dns_api.operations.zones.setting import NAME_SERVERS, edit_spec, validate_hosted
 from dns_api.operations.zones.tsig import delete_generated, secret_key_of
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES
 from controllers.api.server_group import group_in
 from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.setting import NAME_SERVERS, ListMode
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.reader import fetch_zones
-from dns_api.operations.zones.setting import NAME_SERVERS, ListMode
 from dns_api.operations.zones.settings import edit_classes, propose_settings
 from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey

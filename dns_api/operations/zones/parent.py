@@ -28,6 +28,7 @@ from controllers.api.zone_tree import (
 )
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.records import ADDRESSES
+from dns_api.operations.change.setting import parse_seconds
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.reach import format_reach, parse_reach
 from dns_api.operations.input.values import DEFAULT, InputError
@@ -42,7 +43,6 @@ from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import describe_delegation, is_refused, list_records
 from dns_api.operations.read.waiting import wait_for
-from dns_api.operations.zones.setting import parse_seconds
 from lib.base.private import is_private_address
 from lib.base.text import format_list
 from lib.kube.client import Client

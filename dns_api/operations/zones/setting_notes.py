@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from dns_api.operations.change.setting import DNSSEC
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.store import dnssec_status
 from dns_api.operations.zones.parent import has_automatic_delegation
-from dns_api.operations.zones.setting import DNSSEC
 from lib.kube.objects import Manifest
 
 

@@ -23,6 +23,21 @@ from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, Wri
 from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served, wait_for_changes
 from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.change.setting import (
+    ALLOW_TRANSFER,
+    DNSSEC,
+    NAME_SERVERS,
+    NOTIFY,
+    OFF,
+    OWNER_ID,
+    SETTINGS,
+    Edits,
+    ListMode,
+    edit_spec,
+    is_up_to_primary,
+    normalize,
+    validate_hosted,
+)
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError, StalePlanError
@@ -40,21 +55,6 @@ from dns_api.operations.read.views import server_group_of
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.zones.lifecycle import zones_of_class
-from dns_api.operations.zones.setting import (
-    ALLOW_TRANSFER,
-    DNSSEC,
-    NAME_SERVERS,
-    NOTIFY,
-    OFF,
-    OWNER_ID,
-    SETTINGS,
-    Edits,
-    ListMode,
-    edit_spec,
-    is_up_to_primary,
-    normalize,
-    validate_hosted,
-)
 from dns_api.operations.zones.setting_notes import find_setting_notes
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Forbidden, NotFound

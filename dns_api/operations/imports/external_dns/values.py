@@ -15,12 +15,12 @@ from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.core.webhook.claims import validate_grants
 from controllers.providers.shared.api import DeletionPolicy
 from controllers.registry import REGISTRATIONS
+from dns_api.operations.change.setting import OFF
 from dns_api.operations.imports.external_dns.settings import WEBHOOK, escape_name, without_empty
 from dns_api.operations.imports.external_dns.sidecars import Sidecars
 from dns_api.operations.imports.external_dns.zones import Entry, GrantedName, MigratedZone, build_registries, zone_name
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.tracking import derive_owner_id, track_ownership
-from dns_api.operations.zones.setting import OFF
 from lib.base.field import Field
 from lib.kube.objects import Manifest, ResourceRef
 from lib.zonemodel.name import Fqdn, relative_to

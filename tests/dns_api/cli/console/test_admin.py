@@ -19,12 +19,12 @@ import pytest
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from dns_api.cli.console.cluster import Cluster, Problem, find_problems
+from dns_api.operations.change.setting import edit_spec, settings_of
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.health import Health
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record
-from dns_api.operations.zones.setting import edit_spec, settings_of
 from lib.zonemodel.name import Fqdn
 from tests.dns_api.cli.command import TIMEOUT_S, Cli
 from tests.dns_api.cli.console.session import confirm, form_value, sign_in

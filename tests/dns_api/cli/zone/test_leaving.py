@@ -12,8 +12,8 @@ import pytest
 
 from controllers.api.group import PROVIDERS
 from controllers.registry import REGISTRATIONS
+from dns_api.operations.change.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.zones.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from lib.base import system
 from lib.kube.config import connect
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET

@@ -12,11 +12,11 @@ from controllers.providers.hosted.dnssec.keys import Role
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION
 from dns_api.operations.change.builder import head_from_parameters
 from dns_api.operations.change.proposal import WriteContext
+from dns_api.operations.change.setting import ListMode
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.views import _check_included_records
 from dns_api.operations.zones.dnssec_keys import _format_keys, propose_no_ds, propose_rollover, request_at_once
-from dns_api.operations.zones.setting import ListMode
 from dns_api.operations.zones.settings import EditClass, HeaderChange, edit_classes, is_signed
 from lib.kube.client import Client
 from lib.kube.objects import Manifest

@@ -14,6 +14,7 @@ import pytest
 from controllers.api.meta import ProviderRef
 from controllers.providers.shared.source_zone import Alias, SkipReason, SourceZone
 from dns_api.operations.change.builder import ZoneImportError, record_set_object_name
+from dns_api.operations.change.setting import _canonical_address
 from dns_api.operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from dns_api.operations.imports.formats import octodns, sources
 from dns_api.operations.imports.formats.octodns_config import is_configuration
@@ -21,7 +22,6 @@ from dns_api.operations.imports.formats.sources import FoundZones, read_zones
 from dns_api.operations.imports.gather import missing_settings
 from dns_api.operations.imports.importer import import_zone
 from dns_api.operations.read.registrar import Delegation
-from dns_api.operations.zones.setting import _canonical_address
 from dns_api.operations.zones.source_settings import build_sources_patch
 from lib.zonemodel.name import OwnerName, to_wire
 from lib.zonemodel.records import RecordType

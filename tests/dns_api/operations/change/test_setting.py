@@ -11,12 +11,12 @@ from dns_api.cli.zone.settings_command import SettingFlags
 from dns_api.operations.change.builder import head_from_parameters
 from dns_api.operations.change.diff import format_rows
 from dns_api.operations.change.rejection import explain_rejection
+from dns_api.operations.change.setting import SETTINGS, ListMode, edit_spec, validate_hosted
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.apex import build_apex_records
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.registrar import build_delegation
 from dns_api.operations.read.store import Record, find_owner
-from dns_api.operations.zones.setting import SETTINGS, ListMode, edit_spec, validate_hosted
 from dns_api.operations.zones.settings import HeaderChange, check_snapshot, plan_zone
 from lib.kube.errors import Invalid, StatusCause
 from lib.zonemodel.classless import classless_name, reverse_zones
