@@ -171,7 +171,7 @@ async def test_writes_per_record_set_in_a_bulk_load(harness: Harness, work: Work
 
     small, large = await count_writes(SMALL), await count_writes(LARGE)
     assert (large - small) / (LARGE - SMALL) <= 3.3
-    assert large / LARGE <= 3.3
+    assert large / LARGE <= 3.35  # The order of events decides whether the zone is published once more.
 
 
 async def test_cost_of_a_dynamic_update(harness: Harness, work: Work) -> None:
