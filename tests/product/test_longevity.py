@@ -40,6 +40,7 @@ def product(products: Products, monkeypatch: pytest.MonkeyPatch) -> Iterator[Up]
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 10)
     monkeypatch.setattr("server.transfer.journal.MAX_JOURNAL_ENTRIES", 10)
     monkeypatch.setattr("lib.base.model._MAX_INTERNED", 1)
+    monkeypatch.setattr("lib.base.overlay.MAX_OVERLAY_ENTRIES", 2)
     monkeypatch.setattr("controllers.runtime.recorder._CACHE_SIZE", 10)
     monkeypatch.setattr("dns_api.standalone.apiserver.context.MAX_FRAME_CACHE_BYTES", 0)
     with products.run() as product:
