@@ -20,6 +20,7 @@ NOTE_ANNOTATIONS: Final = (DESCRIPTION, PTR_ANNOTATION, FALLBACK_ANNOTATION, DIS
 """The annotations of a RecordSet that people edit, and that the history therefore keeps."""
 DELETION: Final = "deletion"
 NOTES: Final = "notes"
+RESTORE_CLIENT: Final = "dns-api-restore"
 MAX_MESSAGE_CHARS: Final = 200
 ACTION_ID: Final = re.compile("[0-9a-f]{12}")
 _VALUE: Final = re.compile(

@@ -83,8 +83,8 @@ def run_change(
         context, wait_s = WriteContext(client, timeout_s, line_progress()), timeout_s if flags.wait else None
         result = await carry_out(context, plan, confirmed, wait_s=wait_s, around_wait=with_progress)
         is_final = any(step.shortfall for step in plan.proposal.steps)
-        if result.error and not is_final and (command := plan.proposal.retry_command):
-            return replace(result, notes=[*result.notes, f"To finish this, run `{command}`, which is safe to repeat."])
+        if result.error and not is_final and plan.proposal.retry_command:
+            return replace(result, notes=[*result.notes, _advise_retry(plan)])
         if advise and not result.error:
             with suppress(KubeError):  # The change is made, even if the advice about it cannot be read.
                 async for each in advise(client, plan, result):
@@ -108,15 +108,24 @@ def run_change(
             current = await make_plan(client)
         return await write(client, current, confirmed=plans[-1].token)
 
-    result = run_for_result(connection, partial(_repeat_if_stale, start, attempts))
+    try:
+        result = run_for_result(connection, partial(_repeat_if_stale, start, attempts))
+        if question := question_for(plans[-1]):
+            require_confirmation(question)
+            result = run_for_result(connection, resume)
+    except KeyboardInterrupt:
+        if plans and plans[-1].proposal.retry_command and not flags.dry_run:
+            typer.echo(f"Interrupted. {_advise_retry(plans[-1])}", err=True)
+        raise
     proposal = plans[-1].proposal
-    if question := question_for(plans[-1]):
-        require_confirmation(question)
-        result = run_for_result(connection, resume)
     if flags.prints_manifests_only:
         deleted = (each.record.key for each in split_replacements(proposal.changes) if not each.new)
         result = replace(result, notes=[f"remove the manifest of RecordSet {key}" for key in deleted])
     finish(result, flags.output, manifests=proposal.manifests)
+
+
+def _advise_retry(plan: Plan) -> str:
+    return f"To finish this, run `{plan.proposal.retry_command}`, which is safe to repeat."
 
 
 async def _repeat_if_stale(action: Callable[[Client], Awaitable[Result]], attempts: int, client: Client) -> Result:

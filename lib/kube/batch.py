@@ -96,9 +96,10 @@ class BatchQueue:
         return await response
 
     async def close(self) -> None:
-        if self._sender is not None:
-            self._sender.cancel()
-            await asyncio.wait([self._sender])
+        sender, self._sender = self._sender, None  # After a prompt, a command opens its client on another event loop.
+        if sender is not None:
+            sender.cancel()
+            await asyncio.wait([sender])
 
     async def _send_all(self) -> None:
         futures: list[asyncio.Future[BatchedResponse]] = []

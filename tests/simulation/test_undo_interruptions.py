@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 
@@ -109,3 +112,24 @@ def test_undo_does_not_skip_an_edit_that_the_manager_has_not_seen(user, edit):
     result = user.run("zone undo z0.test --yes", code=None)
     assert result.code == (0 if edit.startswith("record") and "comment" not in edit else 1), result
     assert (user.values("wanted"), user.values("h0"), user.values("new")) == ({OLD}, {"198.18.1.1"}, set())
+
+
+def test_undo_after_the_restore_of_a_deleted_zone_takes_back_the_latest_edit(user):
+    user.act(f"record add www.z0.test A {OLD}")
+    user.act("record set www.z0.test A --comment first")
+    user.act(f"record set www.z0.test A {NEW}")
+    user.world.sleep(10)
+    deleted = user.run("zone delete z0.test --with-records --yes").output
+    user.cluster.cli.ok(*shlex.split(re.search(r"dns-api (restore [^`\n]+)", deleted)[1]))
+    user.views[0].wait_for("www", NEW)
+    user.act("zone undo z0.test")
+    assert user.values("www") == {OLD}
+
+
+def test_undo_that_is_interrupted_from_the_keyboard_names_the_command_that_finishes_it(user):
+    load(user, 3, "198.18.1")
+    load(user, 3, "198.18.2")
+    with patch("dns_api.cli.change.require_confirmation", side_effect=KeyboardInterrupt):
+        interrupted = user.run("zone undo z0.test", code=130)
+    user.follow(interrupted.stderr, "zone undo")
+    assert prefixes(user, 3) == {"198.18.1"}

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final
 
+from controllers.api.action import RESTORE_CLIENT
 from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import (
@@ -492,7 +493,7 @@ def _as_part_of_restore(ref: ResourceRef, desired: Manifest, live: Manifest | No
     has_history = ref == RECORD_SETS or (ref in (ZONES, ZONE_CLASSES) and live is not None)
     if not has_history or ((owner := find_owner(desired)) and owner.is_source):
         return desired
-    return current_action().stamp(desired, live, "dns-api-restore")
+    return current_action().stamp(desired, live, RESTORE_CLIENT)
 
 
 async def _create_or_reset(

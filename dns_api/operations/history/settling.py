@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.action import ACTION_ANNOTATION, DELETION, NOTES, read_stamp
+from controllers.api.action import ACTION_ANNOTATION, DELETION, NOTES, RESTORE_CLIENT, read_stamp
 from controllers.api.condition import ConditionType
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL
@@ -124,9 +124,15 @@ async def _has_unrecorded_settings(reader: Reader, zone: StoredZone, history: Hi
 
 def _find_later_action(records: Sequence[Record], history: History) -> str | None:
     latest = max((each.time for each in history.entries if each.is_manual), default="")
-    unrecorded = [each for each in records if (action := action_of(each)) and action not in history.actions]
+    unrecorded = [each for each in records if _has_unrecorded_action(each, history)]
     written_at, action = max(((_stamped_at(each), action_of(each) or "") for each in unrecorded), default=("", ""))
     return action if written_at[:19] > latest[:19] else None  # managedFields have whole seconds.
+
+
+def _has_unrecorded_action(record: Record, history: History) -> bool:
+    """A restore that has brought the history back too has changed nothing that it would list."""
+    stamp = read_stamp(record.meta.annotations)
+    return stamp is not None and stamp.action not in history.actions and stamp.client != RESTORE_CLIENT
 
 
 def _stamped_at(record: Record) -> str:
