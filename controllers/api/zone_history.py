@@ -29,6 +29,8 @@ from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef, share_text
 from lib.zonemodel.records import BODY_FIELDS
 
 ZONE_HISTORIES: Final = ResourceRef(GROUP, VERSION, "zonehistories", "ZoneHistory")
+EVICTION: Final = "eviction"
+"""The author of a deletion that an entry of the Zone's `spec.evictions` has caused."""
 BURST_GAP_S: Final = 3.0
 """The longest pause between two writes of one author that count as one action, if the client does not mark its actions."""
 MAX_PENDING_CHANGES: Final = 20_000

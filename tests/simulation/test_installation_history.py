@@ -68,6 +68,19 @@ def test_actions_of_all_zones_are_listed_and_narrowed(user, tmp_path):
     assert ("old.z0.test" in plan, "www.z1.test" in plan) == (True, True)
 
 
+def test_user_is_told_what_is_out_of_reach(user, tmp_path):
+    tenant = as_token(user, tmp_path, "tenant", "--role", "edit", "-n", SHOP)
+    for zone in range(2):
+        tenant.ok("record", "add", f"blog.z{zone}.test", "A", "192.0.2.11")
+    replaced = tenant.run("record", "replace", "192.0.2.11", "192.0.2.2", "--yes")
+    assert (replaced.code, "zone undo" in replaced.output) == (0, False)
+    assert "you cannot read the history" in tenant.run("zone", "history").stderr
+    assert "give the full name" in user.run("zone history --name blog").stderr
+
+    elsewhere = user.cluster.cli.run("zone", "undo", "--action", user.actions()[-1]["action"], "-n", SHOP, "--yes")
+    assert (elsewhere.code, "omit -n" in elsewhere.stderr, user.values("blog")) == (1, True, {"192.0.2.2"})
+
+
 def test_message_of_a_command_without_an_entry_is_in_the_log(user):
     with capture_logs() as logged:
         user.run("token create carol --role view --message 'für OPS-13'")

@@ -194,7 +194,7 @@ def test_deleting_300_records_in_the_console_is_one_entry_and_undo_brings_back_a
 
     page = user.page("history", {})
     assert (page.count(">Undo</a>"), page.count("Show all 300 record sets")) == (4, 3)
-    assert "... and 292 more; see them with --revision" in user.zone("history").stdout
+    assert "... and 292 more; see `dns-api zone history " in user.zone("history").stdout
 
 
 def stored_revisions(user):

@@ -133,3 +133,27 @@ def test_undo_that_is_interrupted_from_the_keyboard_names_the_command_that_finis
         interrupted = user.run("zone undo z0.test", code=130)
     user.follow(interrupted.stderr, "zone undo")
     assert prefixes(user, 3) == {"198.18.1"}
+
+
+def test_comment_that_no_manager_saw_is_kept(user):
+    creation = user.act(f"record add x.z0.test A {OLD}")
+    user.world.sleep(10)
+    user.cluster.remove_managers()
+    user.act("record set x.z0.test A --comment keep --no-wait")
+    user.cluster.restore_managers()
+    user.world.sleep(60)
+    assert "lacks the latest edit" in user.run("zone undo z0.test --yes", code=1).stderr
+    user.run(f"zone undo --action {creation} --yes", code=3)
+    assert user.comment("x") == "keep"
+
+
+def test_disabled_record_that_was_deleted_while_no_manager_ran_returns(user):
+    for each in (f"add x.z0.test A {OLD}", "set x.z0.test A --disable", f"add wanted.z0.test A {OLD}"):
+        user.act(f"record {each}")
+    user.world.sleep(10)
+    user.cluster.remove_managers()
+    user.act("record delete x.z0.test A --no-wait")
+    user.cluster.restore_managers()
+    user.world.sleep(60)
+    user.act("zone undo z0.test")
+    assert (user.values("wanted"), user.stored("x")["spec"]["disabled"]) == ({OLD}, True)

@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS
 from tests.effort import effort
 from tests.simulation.undo_sites import on_call
-from tests.simulator.site import HOSTED
+from tests.simulator.site import HOSTED, OUTSIDER, SHOP, Change
 
 pytestmark = pytest.mark.slow
 SPF, NEWER_SPF = "v=spf1 mx -all", "v=spf1 a -all"
@@ -73,6 +73,73 @@ def test_record_set_is_left_alone_and_named(user, before, action, later, cause):
     assert cause in result.stderr
     assert user.stored("x", kind) == stored
     assert "x.z0.test" in user.follow(result.stderr, "zone history").stdout
+
+
+@pytest.mark.parametrize("later", ["A 192.0.2.2", "TXT later"])
+def test_addresses_stay_if_the_cname_that_they_replaced_cannot_return(user, later):
+    user.act("record add x.z0.test CNAME a.example.net")
+    swap = user.act("record set x.z0.test A 192.0.2.11")
+    user.act(f"record add x.z0.test {later}")
+    assert "x.z0.test A is left as it is" in user.run(f"zone undo --action {swap} --yes", code=3).stderr
+    assert "192.0.2.11" in user.values("x")
+
+
+@pytest.mark.parametrize(
+    ("before", "action"),
+    [("A 93.184.216.1 --proxied", "delete x.z0.test A"), ("A 93.184.216.1", "set x.z0.test A --proxied")],
+)
+def test_undo_publishes_no_origin_that_was_only_ever_proxied(before, action):
+    with on_call("cloudflare") as user:
+        user.act(f"record add x.z0.test {before}")
+        undone = user.act(f"record {action}")
+        user.act("record add x.z0.test A 93.184.216.2")
+        stored = user.stored("x")["spec"]
+        assert "proxied" in user.run(f"zone undo --action {undone} --yes", code=3).stderr
+        assert user.stored("x")["spec"] == stored
+
+
+def test_undo_that_is_needed_again_lacks_no_changes(user):
+    user.act("record add x.z0.test A 192.0.2.11")
+    deletion = user.act("record delete x.z0.test A")
+    user.act(f"zone undo --action {deletion}")
+    user.act("record delete x.z0.test A")
+    user.act(f"zone undo --action {deletion}")
+    assert (user.values("x"), [each for each in user.entries() if each["incomplete"]]) == ({"192.0.2.11"}, [])
+
+
+def test_undo_does_not_claim_to_have_ended_an_eviction(user):
+    user.cluster.apply(user.views[0].record_set(Change(SHOP, "blog", "192.0.2.11")))
+    user.views[0].wait_for("blog", "192.0.2.11")
+    user.act(f"zone evict z0.test {SHOP} --name blog")
+    user.follow(user.run("zone undo z0.test --yes", code=3).stderr, "zone evict")
+    user.views[0].wait_for("blog", "192.0.2.11")
+
+
+def test_undo_after_a_grant_does_not_delete_the_records_that_had_waited_for_it(user):
+    user.cluster.apply(user.views[0].record_set(Change(OUTSIDER, "blog", "192.0.2.11")))
+    user.world.sleep(10)
+    user.act(f"zone grant z0.test {OUTSIDER} blog")
+    user.world.sleep(60)
+    assert "Grant was" in user.run("zone undo z0.test --yes", code=1).stderr
+    assert user.values("blog") == {"192.0.2.11"}
+
+
+def test_key_can_update_the_record_that_it_had_taken_over_after_an_undo():
+    with on_call(gateway=True) as user:
+        user.act("record add acme.app.z0.test A 192.0.2.11")
+        user.update(0, "first.app", "192.0.2.11")
+        keys = user.cluster.list(UPDATE_KEYS)
+        for adopt, address in ((True, "192.0.2.2"), (False, "192.0.2.3")):
+            for each in keys:
+                user.cluster.patch(each, {"spec": {"adopt": adopt}})
+            user.world.sleep(10)
+            user.update(0, "acme.app", address)
+            user.act(f"zone undo --action {user.act('record delete acme.app.z0.test A --force')}")
+        assert user.values("acme.app") == {"192.0.2.3"}
+
+
+def test_empty_name_does_not_stand_for_all_names(user):
+    assert "must not be empty" in user.run("zone undo z0.test --name '' --yes", code=2).stderr
 
 
 def test_actions_can_be_undone_one_after_another(user):

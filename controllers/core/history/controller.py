@@ -168,7 +168,8 @@ class HistoryRecorder:
         return _format_source(found.meta) if found else self._deleted_sources.get(endpoint)
 
     def _observe_record_set(self, change: Change[RecordSet]) -> None:
-        if not self._is_recording:
+        # A subscription starts with the existing RecordSets. No ZoneUnit will tell that a disabled one was deleted meanwhile.
+        if not (self._is_recording or (change.new and change.new.deleting and change.new.spec.disabled)):
             return
         self._observer.remember(change)
         zone = zone_key_of(old_and_new(change)[-1])

@@ -24,6 +24,7 @@ from controllers.api.traits import traits_of
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
+    EVICTION,
     Content,
     Declaration,
     RecordChange,
@@ -39,7 +40,6 @@ from lib.kube.informer import Change
 from lib.kube.objects import ObjectKey, ObjectMeta
 
 MAX_SUPERSEDED: Final = 256
-_EVICTION: Final = "eviction"
 _REFUSALS: Final = (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
 
 
@@ -182,7 +182,7 @@ class Observer:
             write = self._trace_edit(claim, meta, generation, old or {}, new, derivation)
         forced = source if write.stamp and DYNAMIC_LABEL in meta.labels else None
         source = None if forced else source
-        is_incidental = not source and write.author != _EVICTION and _is_switch_of_fallback(claim, old, new)
+        is_incidental = not source and write.author != EVICTION and _is_switch_of_fallback(claim, old, new)
         change = RecordChange(
             namespace=key.namespace,
             record_set=key.name,
@@ -207,6 +207,8 @@ class Observer:
         """Describe a write of a RecordSet by what DNS will not show of it, or return None if DNS shows all of it."""
         old = change.old if change.old and not change.old.deleting else None
         new = change.new if change.new and not change.new.deleting else None
+        if change.old is None and new is None:  # It was deleted before this manager first saw it.
+            old = change.new
         claim, latest = new or old, change.new or change.old
         if claim is None or latest is None or not (_is_manual(claim) or DYNAMIC_LABEL in claim.meta.labels):
             return None
@@ -243,7 +245,7 @@ class Observer:
         self, claim: RecordSet | None, meta: ObjectMeta, source: str | None, *, is_disabled: bool
     ) -> _Write:
         if claim is not None and self._is_evicted(claim):
-            author = _EVICTION
+            author = EVICTION
         elif is_disabled:
             author = _find_editor(meta, {}, {"disabled": True})
         else:

@@ -137,7 +137,7 @@ def _format_details(entry: Entry, zone: StoredZone, *, is_full: bool) -> list[st
     rows += (compare_revert(each, fqdn(each.name)) for each in entry.reverts[:end])
     lines += (escape_line(line) for row in rows for line in row.format_lines())
     if end and (omitted := len(entry.changes[end:]) + len(entry.reverts[end:])):
-        lines.append(f"... and {omitted:,} more; see them with --revision {entry.number}")
+        lines.append(f"... and {omitted:,} more; see `dns-api zone history {zone.key} --revision {entry.number}`")
     if entry.changes and (entry.incomplete or entry.is_trimmed):
         lines.append("? some changes were not recorded")
     return lines

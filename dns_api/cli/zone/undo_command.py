@@ -63,12 +63,14 @@ def undo_command(
     if action is not None and not ACTION_ID.fullmatch(action := action.strip().lower()):
         problem = f"must be the 12 hexadecimal digits in the column ACTION of `dns-api zone history`, got {action!r}"
         raise typer.BadParameter(problem, param_hint="--action")
+    if name is not None and not name.strip():
+        raise typer.BadParameter("must not be empty; the apex is @", param_hint="--name")
     if zone is None and (action is None or name):
         raise typer.BadParameter("give a zone, or only --action to undo an action in all zones", param_hint="ZONE")
 
     async def propose(reader: Reader) -> Proposal:
         if zone is None:
-            return await propose_undo_of_action(reader, action or "")
+            return await propose_undo_of_action(reader, action or "", namespace=flags.namespace)
         found = await _find_zone(reader, zone, flags)
         owner = relative_name(name, found) if name else None
         if blocked:

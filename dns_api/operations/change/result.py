@@ -181,7 +181,7 @@ class Result:
     @property
     def undo_hint(self) -> str:
         """How to take back a change to several zones, where the latest action of each would take a command of its own."""
-        zones = len(self.undoable)
+        zones = len(self.undoable) if all(each.is_readable for each in self.undoable) else 0  # It needs their history.
         return f"`dns-api zone undo --action {self.action}` takes this back in all {zones:,} zones" if zones > 1 else ""
 
     @property

@@ -113,7 +113,7 @@ def summarize(entries: Sequence[Entry]) -> str:
     """Return a sentence such as "Deleted 293 record sets" or "Created www CNAME, deleted www A"."""
     changes = [each for entry in entries for each in entry.changes]
     if len(changes) <= 2:
-        parts = [f"{verb_of(each)} {each.name} {each.type}" for each in changes]
+        parts = list(dict.fromkeys(f"{verb_of(each)} {each.name} {each.type}" for each in changes))
     else:
         counts = Counter(map(verb_of, changes))
         parts = [f"{verb} {pluralize(count, 'record set')}" for verb, count in sorted(counts.items())]
@@ -155,6 +155,8 @@ class _Group:
     steps: list[RecordChange] = field(default_factory=list)
     keys: set[ObjectKey] = field(default_factory=set)
     created: set[ObjectKey] = field(default_factory=set)
+    is_repetition: bool = False
+    """Whether an earlier entry has the same action, so that this one lacks no beginning although it continues."""
 
     def accepts(self, revision: Revision, changes: Sequence[RecordChange], *, is_automated: bool) -> bool:
         if is_automated:
@@ -172,7 +174,7 @@ class _Group:
     def as_entry(self) -> Entry:
         first, last = self.revisions[0], self.revisions[-1]
         incomplete = any(each.incomplete for each in self.revisions)
-        is_trimmed = bool(first.continues) or any(each.trimmed for each in self.revisions)
+        is_trimmed = bool(first.continues and not self.is_repetition) or any(each.trimmed for each in self.revisions)
         entry = Entry(first.number, last.number, last.time, self.steps, first.action, incomplete, is_trimmed)
         return replace(
             entry,
@@ -212,7 +214,7 @@ def group_entries(revisions: Sequence[Revision]) -> list[Entry]:
         for key, changes in by_author.items():
             group = latest.get(key)
             if group is None or not group.accepts(revision, changes, is_automated=key[0] is not None):
-                group = latest[key] = _Group()
+                group = latest[key] = _Group(is_repetition=group is not None)
                 groups.append(group)
             group.add(revision, changes)
     return sorted((each.as_entry() for each in groups), key=lambda each: each.number)

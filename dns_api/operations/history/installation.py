@@ -65,9 +65,9 @@ class _Stored:
         return False
 
 
-async def _list_stored(reader: Reader) -> list[_Stored]:
+async def _list_stored(reader: Reader, zones: Sequence[StoredZone]) -> list[_Stored]:
     """Raises Forbidden if the user can read no history at all."""
-    zones = [each for each in await reader.list_zones() if each.is_readable]
+    zones = [each for each in zones if each.is_readable]
     listed = await reader.list_visible(ZONE_HISTORIES, *sorted({each.key.namespace for each in zones}))
     histories = {ObjectKey.parse(each): each for each in listed}
     found = []
@@ -82,10 +82,15 @@ async def list_actions(
     reader: Reader, where: EntryFilter, fqdn: Fqdn | None = None, namespace: str | None = None
 ) -> list[Action]:
     """Return the actions that match, oldest first. `fqdn` selects the changes to one name, and `namespace` the Zones."""
+    zones = await reader.list_zones()
+    if fqdn and all(relative_to(fqdn, each.domain) is None for each in zones):
+        warn(f"{fqdn} is in none of your zones; give the full name, such as www.example.com")
+    if zones and not any(each.is_readable for each in zones):
+        warn("you cannot read the history of the zones that are shared with you; ask their owner")
     start = where.since and format_micro_time(datetime.fromisoformat(where.since) - _LONGEST_ACTION)
     parts: defaultdict[object, list[tuple[StoredZone, Entry]]] = defaultdict(list)
     readable: dict[str, bool] = {}
-    for stored in await _list_stored(reader):
+    for stored in await _list_stored(reader, zones):
         zone, name = stored.zone, relative_to(fqdn, stored.zone.domain) if fqdn else None
         if stored.recent.time < where.since or namespace not in (None, zone.key.namespace) or (fqdn and name is None):
             continue
@@ -110,16 +115,20 @@ async def _read_since(reader: Reader, stored: _Stored, start: str) -> History:
 async def list_zones_in_history_of(reader: Reader, action: str) -> set[ObjectKey]:
     """Return the zones whose stored history has an action."""
     with suppress(Forbidden):
-        return {each.zone.key for each in await _list_stored(reader) if each.mentions(action)}
+        return {
+            each.zone.key for each in await _list_stored(reader, await reader.list_zones()) if each.mentions(action)
+        }
     return set()
 
 
-async def find_zones_of_action(reader: Reader, action: str) -> tuple[list[ObjectKey], list[CommandError]]:
-    """Return the zones that an action may have changed, and an error for each that an undo cannot check.
+async def find_zones_of_action(
+    reader: Reader, action: str, namespace: str | None = None
+) -> tuple[list[ObjectKey], list[CommandError]]:
+    """Return the zones that an action may have changed, and an error for each that is unknown or outside `namespace`.
 
     A history can lack the action's latest writes, so the RecordSets and ZoneUnits are asked too.
     """
-    stored = await _list_stored(reader)
+    stored = await _list_stored(reader, await reader.list_zones())
     namespaces = sorted({each.zone.key.namespace for each in stored})
     record_sets = await reader.list_visible(RECORD_SETS, *namespaces)
     found = {each.zone.key for each in stored if each.mentions(action)} | set(_find_stamped(record_sets, action))
@@ -139,7 +148,9 @@ async def find_zones_of_action(reader: Reader, action: str) -> tuple[list[Object
             elif not history.is_current:
                 problem = f"the history of Zone {key} lacks the latest changes, which may be of this action"
                 left_out.append(CommandError(problem, "try again later"))
-    return sorted(found & readable), left_out
+    outside = {key for key in found & readable if namespace not in (None, key.namespace)}
+    left_out += (CommandError(f"the action has also changed Zone {key}", "omit -n") for key in sorted(outside))
+    return sorted(found & readable - outside), left_out
 
 
 def _find_stamped(record_sets: Iterable[Manifest], action: str) -> Iterator[ObjectKey]:

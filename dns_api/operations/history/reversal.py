@@ -7,7 +7,7 @@ only the verification value. If revision 2 had replaced that value instead, the 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -20,7 +20,7 @@ from dns_api.operations.history.planner import content_in
 from dns_api.operations.history.targets import Target
 from dns_api.operations.read.store import Record
 from lib.kube.objects import ObjectKey
-from lib.zonemodel.name import Fqdn
+from lib.zonemodel.name import APEX, Fqdn
 from lib.zonemodel.policies import find_rival_values
 from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from lib.zonemodel.records.rdata import canonical_rdata, format_rdata
@@ -30,6 +30,7 @@ Subject = tuple[str, str, str]
 _NOTHING: Final = Target(keeps_content=True)
 _ROUTED: Final = (ROUTING, "alias")
 """The options that refer to the values or stand in for them, so that neither can be changed alone."""
+_PROXIED: Final = "options.proxied"
 _LABELS: Final = {"ttl": "its TTL", "disabled": "whether it is disabled", DESCRIPTION: "its comment"}
 
 
@@ -99,13 +100,21 @@ class Reversal:
             try:
                 if any(each.combined for each in own):
                     raise ConflictError("the manager saw that change only together with earlier edits")
-                merged = self._merge(subject, own, present.get(subject)) if subject in edited else None
+                is_edited = subject in edited or _has_other_notes(own, present.get(subject))
+                merged = self._merge(subject, own, present.get(subject)) if is_edited else None
             except ConflictError as error:
                 merged, conflicts[subject] = {}, str(error)
             if merged is not None:
                 for step in own:
                     targets.pop(step.key, None)
                 targets |= merged
+        for subject, cause in list(_find_stranded(steps, targets, present)):
+            conflicts.setdefault(subject, cause)
+            for key in (
+                *(each.key for each in steps[subject]),
+                *([present[subject].key] if subject in present else ()),
+            ):
+                targets.pop(key, None)
         return targets, conflicts
 
     def _merge(
@@ -137,7 +146,9 @@ class Reversal:
             return None if record.key in own and len(own) > 1 else {record.key: replace(target, notes=notes)}
         if is_adoption:
             raise ConflictError("it has been edited since its records were adopted")
-        content, disabled = _build_content(record, current, _reverse(record.type, before, after, current))
+        wanted = _reverse(record.type, before, after, current)
+        _require_origins_hidden(target, record, (before, after, current), wanted)
+        content, disabled = _build_content(record, current, wanted)
         merged = Target(content, disabled=disabled, notes=notes, proxied=target.proxied, is_forced=target.is_forced)
         return {record.key: merged}
 
@@ -148,6 +159,25 @@ class Reversal:
         item = self.items.get(record.key)
         published = content_of(item) if item and item.observed_generation == record.meta.generation else None
         return _State.of(published or content_in(record), disabled=record.disabled)
+
+
+def _find_stranded(
+    changed: Iterable[Subject], targets: Mapping[ObjectKey, Target], present: Mapping[Subject, Record]
+) -> Iterator[tuple[Subject, str]]:
+    """Yield the record sets that an action has put in the place of a CNAME, if later records keep that CNAME out.
+
+    Removing them all the same would leave the name without an address.
+    """
+    wanted = (each.content for each in targets.values() if each.content and not each.disabled)
+    aliased = {each["name"] for each in wanted if each["type"] == RecordType.CNAME} - {APEX}
+    staying: dict[str, str] = {}
+    for (_, name, kind), record in present.items():
+        target = targets.get(record.key, _NOTHING)
+        is_published = not record.is_unpublished if target.keeps_content else target.content and not target.disabled
+        if name in aliased and kind != RecordType.CNAME and is_published and not record.is_overridable:
+            staying[name] = kind
+    for subject in (each for each in changed if each[1] in staying and each[2] != RecordType.CNAME):
+        yield subject, f"the CNAME that it has replaced cannot stand beside a later {staying[subject[1]]} record"
 
 
 def _state_after(steps: Sequence[RecordChange]) -> _State:
@@ -164,6 +194,11 @@ def _state_after(steps: Sequence[RecordChange]) -> _State:
 
 def _notes_after(steps: Sequence[RecordChange]) -> Mapping[str, str] | None:
     return next((each.after.notes or {} for each in reversed(steps) if each.after is not None), None)
+
+
+def _has_other_notes(steps: Sequence[RecordChange], record: Record | None) -> bool:
+    """The history lacks a comment that was edited while no manager ran."""
+    return record is not None and _notes_after(steps) not in (None, notes_in(record.meta.annotations))
 
 
 def _reverse_notes(target: Target, steps: Sequence[RecordChange], record: Record) -> Mapping[str, str]:
@@ -213,6 +248,19 @@ def _reverse(kind: RecordType, before: _State, after: _State, current: _State) -
             f"{_label(changed[0])} has been changed since" if changed else "it would have no value left"
         )
     return _State(kept | returning, fields)
+
+
+def _require_origins_hidden(target: Target, record: Record, states: Sequence[_State], wanted: _State) -> None:
+    """One setting proxies all values of a record set, so an undo could publish an origin that was never public."""
+    before, after, current = states
+    was_proxied = before.fields.get(_PROXIED, target.proxied)
+    if was_proxied and not (after.exists or record.is_proxied) and wanted.values.keys() - current.values.keys():
+        raise ConflictError("its earlier values were proxied, and it is not proxied now")
+    turns_proxy_off = (
+        record.is_proxied and not was_proxied and wanted.fields.get(_PROXIED) != current.fields.get(_PROXIED)
+    )
+    if turns_proxy_off and wanted.values.keys() - before.values.keys():
+        raise ConflictError("it has a later value, which would no longer be proxied")
 
 
 def _build_content(record: Record, current: _State, wanted: _State) -> tuple[Content, bool]:

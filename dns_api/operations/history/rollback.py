@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.api.action import read_stamp
 from controllers.api.group import NAMESPACES, RECORD_SETS
-from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone_history import (
     Content,
     content_of,
@@ -222,7 +222,9 @@ async def _give_up_forbidden_keys(client: Client, changes: list[Change]) -> tupl
 def _as_hand_written(record: Record) -> Record:
     labels = {name: text for name, text in record.meta.labels.items() if name != DYNAMIC_LABEL}
     manifest = record.manifest | {"metadata": record.manifest["metadata"] | {"labels": labels}}
-    return replace(record, manifest=manifest).with_annotation(KEY_ANNOTATION, "")
+    return (
+        replace(record, manifest=manifest).with_annotation(KEY_ANNOTATION, "").with_annotation(ADOPTED_ANNOTATION, "")
+    )
 
 
 def _is_from_earlier_run(record: Record, zone: StoredZone) -> bool:

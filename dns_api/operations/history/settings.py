@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final
 
 from controllers.api.grant_access import list_access
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.zone import AllowedRecordSets, ZoneSpec
+from controllers.api.zone_history import BURST_GAP_S, EVICTION, RecordChange
 from controllers.api.zone_settings import SettingChange, compare_settings, is_withheld, read_zone_settings
 from dns_api.operations.change.diff import Row
 from dns_api.operations.change.proposal import Proposal
@@ -26,11 +28,15 @@ from dns_api.operations.change.setting import (
     normalize,
 )
 from dns_api.operations.change.steps import PatchZone
+from dns_api.operations.history.entries import Entry
+from dns_api.operations.history.rollback import Present
 from dns_api.operations.input.values import DEFAULT, InputError
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import Reader
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
+from lib.zonemodel.name import OwnerName, owner_fqdn
 
 _GRANTS: Final = "allowedRecordSets"
 
@@ -66,6 +72,37 @@ def refuse_settings(changes: Sequence[SettingChange], zone: StoredZone) -> Itera
             )
         else:
             yield CommandError(f"{problem}: {earlier}", f"set that with `{_format_command(change, zone)}`")
+
+
+def refuse_evictions(changes: Iterable[RecordChange], zone: StoredZone) -> Iterator[CommandError]:
+    """Yield an error for each deletion that an eviction has caused. No write of its RecordSet could take that back."""
+    for change in (each for each in changes if each.author == EVICTION):
+        for each in zone.spec.evictions or ():
+            if each.namespace == (change.tenant or change.namespace) and each.covers(change.name, change.type):
+                options = [*(["--name", each.name] if each.name else ()), *(["--type", each.type] if each.type else ())]
+                command = shlex.join(["dns-api", "zone", "evict", str(zone.key), each.namespace, *options, "--lift"])
+                problem = f"{owner_fqdn(OwnerName(change.name), zone.domain)} {change.type} is evicted"
+                yield CommandError(problem, "lift the eviction", cli_fix=f"let it return with `{command}`")
+
+
+async def find_admitting_entry(reader: Reader, zone: StoredZone, entries: Sequence[Entry]) -> Entry | None:
+    """Return the edit of settings that the latest manual entries only follow from.
+
+    A grant publishes the RecordSets that a tenant had created in vain. They are then later entries than the grant, but
+    someone who takes back "the latest action" means the grant, and not that they be deleted.
+    """
+    manual = [each for each in entries if each.is_manual]
+    index = max((number for number, each in enumerate(manual) if each.settings), default=len(manual))
+    steps = [step for each in manual[index + 1 :] for step in each.steps]
+    if not steps or any(each.old or not each.is_published for each in steps):
+        return None
+    edit = manual[index]
+    if (datetime.fromisoformat(manual[-1].time) - datetime.fromisoformat(edit.time)).total_seconds() > BURST_GAP_S:
+        return None
+    records = (await Present.read(reader.client, zone, {each.namespace for each in steps})).records
+    created = (records[each.key].meta.creation_timestamp for each in steps if each.key in records)
+    is_foreign = all(each.namespace != zone.key.namespace for each in steps)
+    return edit if is_foreign and all(each[:19] < edit.time[:19] for each in created) else None
 
 
 async def propose_patch(client: Client, zone: StoredZone, text: str, *, force: bool) -> Proposal:

@@ -29,14 +29,14 @@ from dns_api.operations.history.rollback import (
     plan_restoration,
     propose_rollback,
 )
-from dns_api.operations.history.settings import refuse_settings
+from dns_api.operations.history.settings import find_admitting_entry, refuse_evictions, refuse_settings
 from dns_api.operations.history.settling import Settled, action_of, read_latest_action, read_settled
 from dns_api.operations.history.targets import Target, rewind
 from dns_api.operations.history.undo_ids import Undos
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import Record, blocks_record_changes
-from lib.base.text import format_list, pluralize
+from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import OwnerName, owner_fqdn
 
@@ -58,7 +58,10 @@ async def propose_latest_undo(
     if name is None and blocks_record_changes(zone.manifest) and not _has_action_since_block(history):
         return await propose_rollback(reader, key, None)
     if unrecorded:
-        return await propose_undo_of_action(reader, unrecorded, key, name)
+        if proposal := await _propose_in_zones(reader, unrecorded, [key], name, [str(key)]):
+            return proposal
+        problem = f"the history of Zone {key} lacks the latest edit, because no manager has seen it being made"
+        raise CommandError(problem, "take it back by hand, or choose an older entry with --revision")
 
     manual = (each for each in reversed(history.entries) if each.is_manual or each.incomplete)
     latest = next((each for each in manual if name is None or any(step.name == name for step in each.steps)), None)
@@ -67,6 +70,8 @@ async def propose_latest_undo(
     if later := await find_trimmed(reader.client, history, latest.number):
         problem = f"the latest action, revision {max(later.values())}, is no longer in the history of Zone {key}"
         raise CommandError(problem, "restore its records from a backup")
+    if name is None:
+        latest = await find_admitting_entry(reader, zone, history.entries) or latest
     if latest.id and (undone := _find_undone(key, history, latest)):
         rest = await propose_undo(reader, key, undone.number, name)
         if rest.action == latest.id and (latest.id in unreported or not all(step.is_empty for step in rest.steps)):
@@ -129,25 +134,38 @@ def _select_revision(key: ObjectKey, revision: int, history: History) -> Sequenc
 
 
 async def propose_undo_of_action(
-    reader: Reader, action: str, key: ObjectKey | None = None, name: OwnerName | None = None
+    reader: Reader,
+    action: str,
+    key: ObjectKey | None = None,
+    name: OwnerName | None = None,
+    namespace: str | None = None,
 ) -> Proposal:
-    """Propose to take back the action with an ID in one zone or, without `key`, in all."""
+    """Propose to take back the action with an ID in one zone or, without `key`, in all zones or those of `namespace`."""
     await asyncio.sleep(RECORDING_DELAY_S)
-    keys, left_out = ([key], []) if key else await find_zones_of_action(reader, action)
+    keys, left_out = ([key], []) if key else await find_zones_of_action(reader, action, namespace)
+    scope = [str(key)] if key else ["-n", namespace] if namespace else []
+    if proposal := await _propose_in_zones(reader, action, keys, name, scope):
+        return replace(proposal, skipped=[*proposal.skipped, *left_out])
+    if left_out:
+        raise CommandError("\n  ".join([f"action {action} cannot be undone", *map(str, left_out)]))
+    where = f"Zone {key}" if key else "the zones that you can read"
+    problem = f"the history of {where} does not have action {action}"
+    raise CommandError(problem, cli_fix="choose an action of `dns-api zone history`")
+
+
+async def _propose_in_zones(
+    reader: Reader, action: str, keys: Sequence[ObjectKey], name: OwnerName | None, scope: Sequence[str]
+) -> Proposal | None:
+    """Return None if none of the zones has the action. `scope` are the arguments that select them."""
     parts, undos = list[_Part](), Undos.of_action(action)
     for each in keys:
         settled = await read_settled(reader, each, lambda history: history.entries_of(action), action)
         if settled.entries or settled.blocked:
             parts.append(await _plan_part(reader, settled, undos, name))
     if not parts:
-        where = f"Zone {key}" if key else "the zones that you can read"
-        problem = "\n  ".join([f"the history of {where} does not have action {action}", *map(str, left_out)])
-        raise CommandError(problem, cli_fix="choose an action of `dns-api zone history`")
-    proposal = _join(
-        parts, undos, name, [*([str(key)] if key else ()), "--action", action, *(["--name", name] if name else ())]
-    )
-    title = f"Undo of action {action} in {pluralize(len(parts), 'zone')}" if len(parts) > 1 else proposal.title
-    return replace(proposal, title=title, skipped=[*proposal.skipped, *left_out])
+        return None
+    proposal = _join(parts, undos, name, [*scope, "--action", action, *(["--name", name] if name else ())])
+    return replace(proposal, title=f"Undo of action {action} in {len(parts):,} zones") if len(parts) > 1 else proposal
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,6 +226,7 @@ async def _plan_part(reader: Reader, settled: Settled, undos: Undos, name: Owner
         problem = f"{owner_fqdn(OwnerName(owner), zone.domain)} {kind} is left as it is, because {cause}"
         command = shlex.join(["dns-api", "zone", "history", str(zone.key), "--name", owner])
         skipped.append(CommandError(problem, "edit it by hand", cli_fix=f"see `{command}`, and edit it by hand"))
+    skipped += refuse_evictions((step for each in entries for step in each.steps if name in (None, step.name)), zone)
     # Version 0.2.0 did not note which revisions have lost changes.
     is_unmarked = any(each.action is None for each in entries) and await find_trimmed(reader.client, history, before)
     if is_unmarked or any(each.is_trimmed or each.incomplete for each in entries):
@@ -229,7 +248,8 @@ def _find_targets(
         (undone if undos.is_in_effect(entry.id, history.actions) else edited).update(map(subject_of, entry.steps))
     records = present.own
     unpublished = (records[key] for key in find_unpublished_edits(history, records))
-    edited.update((each.key.namespace, each.name, each.type) for each in unpublished)
+    unseen = (each for each in records.values() if (action := action_of(each)) and action not in history.actions)
+    edited.update((each.key.namespace, each.name, each.type) for each in (*unpublished, *unseen))
 
     def is_undone(subject: Subject, record: Record | None) -> bool:
         return subject in undone or (record is not None and undos.is_in_effect(action_of(record), history.actions))
