@@ -57,16 +57,18 @@ Content = dict[str, Any]
 class Declaration(Model):
     """What a RecordSet declares beside the records that it publishes.
 
-    Whoever can read the Zone's namespace can read its history. So `labels` and `unpublished` are kept only for the
+    Whoever can read the Zone's namespace can read its history. So `labels`, `origins` and `unpublished` are kept only for the
     RecordSets of that namespace.
 
     Attributes:
         notes: The annotations in NOTE_ANNOTATIONS, such as the comment.
+        origins: The annotation that says which update key added each value, and when that expires.
         unpublished: The content of a RecordSet that is disabled, or that is a fallback and waits for its name.
     """
 
     notes: dict[str, str] | None = None
     labels: dict[str, str] | None = None
+    origins: str | None = None
     unpublished: Content | None = None
     disabled: bool | None = None
 

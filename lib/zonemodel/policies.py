@@ -16,6 +16,7 @@ from typing import Final
 
 from lib.base.spelling import is_one_edit_away
 from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.txt import join_strings
 
 SPF_POLICY: Final = re.compile(r"v=spf1(?: |$)", re.IGNORECASE)
 SPF_LOOKALIKE: Final = re.compile(r"""[\s"']*(?:v\s*[=:]\s*s(?:pf|fp)\s?1?(?![0-9])|spf1 )[\s;,]*""", re.IGNORECASE)
@@ -27,7 +28,7 @@ MAX_POLICY_CHARS: Final = 4096
 
 _DMARC_VERSION: Final = re.compile(r"\s*v\s*=\s*DMARC1\b", re.IGNORECASE)
 _DKIM_VERSION: Final = re.compile(r"\s*v\s*=\s*DKIM1\b", re.IGNORECASE)
-_VERSION_TAG: Final = re.compile(rb"\s*v\s*=\s*([a-z]+)[0-9]", re.IGNORECASE)
+_VERSION_TAG: Final = re.compile(r"\s*v\s*=\s*([a-z]+)[0-9]", re.IGNORECASE)
 _NULL_MX: Final = bytes(3)
 _DKIM_KEY_TAG: Final = re.compile(r"(?:^|;)\s*p\s*=")
 _BARE_VERSION_TAG: Final = re.compile(r"v=(?:DMARC1|DKIM1|STSv1|TLSRPTv1|BIMI1)", re.IGNORECASE)
@@ -328,20 +329,23 @@ def correct_caa(text: str) -> str:
     return "" if any(caa_errors(corrected)) else corrected
 
 
-def find_rival_values(kind: RecordType, returning: Iterable[bytes], present: Iterable[bytes]) -> bytes | None:
+def find_rival_values(
+    name: str, kind: RecordType, returning: Iterable[bytes], present: Iterable[bytes]
+) -> bytes | None:
     """Return one of the `present` values that must not be published together with one of `returning`, or None.
 
     Receivers ignore all SPF, DMARC or DKIM records of a name that has two of the same kind.
     """
     old, new = list(returning), list(present)
     if kind is RecordType.TXT:
-        versions = set(map(_version_tag, old)) - {None}
-        return next((each for each in new if _version_tag(each) in versions), None)
+        policies = {_identify_policy(name, each) for each in old} - {None}
+        return next((each for each in new if _identify_policy(name, each) in policies), None)
     is_single = kind in ("CNAME", "DNAME") or (kind is RecordType.MX and _NULL_MX in (*old, *new))
     return new[0] if is_single and old and new else None
 
 
-def _version_tag(rdata: bytes) -> bytes | None:
-    """Return the kind of policy that a TXT value has. Its first string starts after one octet for the length."""
-    found = _VERSION_TAG.match(rdata, 1)
-    return found[1].lower() if found else None
+def _identify_policy(name: str, rdata: bytes) -> str | None:
+    """Like `policy_kind`, but also for the other policies that start with a version, such as MTA-STS."""
+    text = join_strings(rdata).decode(errors="replace")
+    version = _VERSION_TAG.match(text)
+    return policy_kind(name, text) or (version[1].upper() if version else None)

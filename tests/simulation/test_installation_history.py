@@ -136,11 +136,28 @@ def test_edit_of_a_setting_is_an_entry_that_an_undo_refuses_with_the_way_back(us
     refused = user.run("zone undo z0.test --yes", code=1).stderr
     assert (earlier in refused, user.values("www")) == (True, {"192.0.2.11"})
     for line in refused.splitlines():
-        if "set that with" in line:
+        if "take that back with" in line:
             user.follow(line, "zone set")
     user.world.sleep(30)
     now, then = (json.loads(each) for each in (user.run("zone show z0.test -o json").stdout, shown))
     assert (now["settings"], now["grants"], specs()[:2]) == (then["settings"], then["grants"], before[:2])
+
+
+@pytest.mark.parametrize(
+    ("edit", "first", "later"),
+    [
+        ("zone grant z0.test {0} {0}", "pay", "blog"),
+        ("zone set z0.test --add --allow-transfer {}", "198.51.100.7", "198.51.100.8"),
+    ],
+)
+def test_way_back_from_an_edit_of_a_setting_keeps_later_edits(user, edit, first, later):
+    action = user.act(edit.format(first))
+    user.act(edit.format(later))
+    user.world.sleep(5)
+    user.follow(user.run(f"zone undo --action {action}", code=1).stderr, "zone set")
+    shown = user.run("zone show z0.test").stdout
+    assert (first in shown, later in shown) == (False, True)
+    assert "has no entry 999" in user.run("zone history z0.test --revision 999", code=1).stderr
 
 
 def test_history_keeps_no_secret_and_nothing_of_a_class_in_another_namespace(user):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS
+from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, VALUES_ANNOTATION
 from tests.effort import effort
 from tests.simulation.undo_sites import on_call
 from tests.simulator.site import HOSTED, OUTSIDER, SHOP, Change
@@ -142,6 +142,19 @@ def test_empty_name_does_not_stand_for_all_names(user):
     assert "must not be empty" in user.run("zone undo z0.test --name '' --yes", code=2).stderr
 
 
+def test_hand_written_pointer_returns_over_a_generated_one(user):
+    user.run("zone create 192.0.2.0/24 --zone-class z0 --yes")
+    user.act("record add pc.z0.test A 192.0.2.5")
+    user.act("record add 192.0.2.5 PTR www.example.net")
+    action = user.act("record delete 192.0.2.5 PTR")
+    user.world.sleep(30)
+    assert "pc.z0.test" in user.run("record list 2.0.192.in-addr.arpa").stdout
+    user.act(f"zone undo --action {action}")
+    user.world.sleep(30)
+    listed = user.run("record list 2.0.192.in-addr.arpa").stdout
+    assert ("www.example.net" in listed, "pc.z0.test" in listed) == (True, False)
+
+
 def test_actions_can_be_undone_one_after_another(user):
     actions = [user.act(f"record set x.z0.test A 192.0.2.{each} --ttl {60 * each}") for each in (1, 2, 3)]
     for action, left in zip(reversed(actions), ({"192.0.2.2"}, {"192.0.2.1"}, set()), strict=True):
@@ -179,8 +192,10 @@ def test_forced_edit_of_a_keys_record_is_part_of_the_action(way_back):
         user.act(way_back.format(revision=revision))
         assert (user.values("www"), user.values("acme.app")) == ({"192.0.2.11"}, {"192.0.2.11"})
 
+        origins = user.stored("acme.app")["metadata"]["annotations"][VALUES_ANNOTATION]
         user.act("record delete acme.app.z0.test A --force")
         user.act("zone undo z0.test")
+        assert user.stored("acme.app")["metadata"]["annotations"][VALUES_ANNOTATION] == origins
         assert DYNAMIC_LABEL in user.stored("acme.app")["metadata"]["labels"]
         user.update(0, "acme.app", "192.0.2.9")
 

@@ -21,7 +21,7 @@ from controllers.api.group import DELETED_BY_ANNOTATION, FALLBACK_ANNOTATION
 from controllers.api.proxy import ProxyReason, is_proxied, leaves_proxy_open
 from controllers.api.record_set import RecordSet, accepted_reason, proxy_decision_of
 from controllers.api.traits import traits_of
-from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, VALUES_ANNOTATION
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     EVICTION,
@@ -343,6 +343,7 @@ def _declare(meta: ObjectMeta, *, has_labels: bool = False, hidden: RecordSet | 
     return Declaration(
         notes=notes_in(meta.annotations) or None,
         labels=dict(meta.labels) if has_labels and meta.labels else None,
+        origins=meta.annotations.get(VALUES_ANNOTATION) if has_labels else None,
         unpublished=_content(hidden) if hidden else None,
         disabled=(hidden is not None and hidden.spec.disabled) or None,
     )

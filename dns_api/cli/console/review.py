@@ -120,7 +120,9 @@ def _show_plan(
 
 def _path_after(result: Result, dialog: Dialog) -> str:
     path = dialog.leftovers_path if result.leftovers and dialog.leftovers_path else dialog.path
-    if result.action and dialog.zone:  # The record table marks the rows that this action has written.
+    if (
+        result.action and result.records and dialog.zone
+    ):  # The record table marks the rows that this action has written.
         path += f"{'&' if '?' in path else '?'}changed={result.action}"
     return path
 

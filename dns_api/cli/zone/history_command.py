@@ -16,6 +16,7 @@ from dns_api.operations.history.installation import Action, list_actions
 from dns_api.operations.history.reading import read_visible_history
 from dns_api.operations.history.settings import compare_setting
 from dns_api.operations.input.values import InputError, parse_name
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
@@ -72,6 +73,9 @@ def history_command(
     async def show_zone(client: Client, namespace: str) -> None:
         found = await get_zone(client, zone or "", namespace)
         history = await read_visible_history(client, found.key)
+        if revision and not any(each.number == revision for each in history.entries):
+            problem = f"the history of Zone {found.key} has no entry {revision}"
+            raise CommandError(problem, cli_fix=f"see `dns-api zone history {found.key}`")
         matches = replace(where, name=relative_name(name, found) if name else None).select(history.entries)
         shown = _latest(matches := [each for each in matches if revision in (None, each.number)], count)
         if flags.output is not OutputFormat.TABLE:

@@ -53,8 +53,8 @@ def undo_command(
     It removes the values that the action added, and adds those that it removed. Records that an import has adopted
     are released, and stay at the provider. Settings are not changed. The change guard applies.
 
-    Exit codes: 0 success; 1 the undo failed, was not confirmed or is blocked; 2 usage error; 3 some records or settings
-    were left as they are.
+    Exit codes: 0 success; 1 the undo failed, was not confirmed, is blocked, or the action has edited only settings;
+    2 usage error; 3 some records or settings were left as they are.
     """
     if blocked and (revision or action or name):
         raise typer.BadParameter("cannot be combined with --revision, --action or --name", param_hint="--blocked")

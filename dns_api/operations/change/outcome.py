@@ -88,18 +88,19 @@ def _describe(plan: Plan, status: Status, action: str = "") -> Result:
         status = Status.UNCHANGED
     elif status is Status.LIVE and records and all(each.obstacle for each in records):
         status = Status.PENDING
+    settings = [row for section in plan.sections for row in section.rows if not row.type]
     undoable = [] if status is Status.PLANNED else _find_undoable(proposal, records)
     return Result(
         status,
         deeds,
         records,
-        [row for section in plan.sections for row in section.rows if not row.type],
+        settings,
         [*proposal.skipped, *shortfalls, *_find_unserved(plan, edits)],
         next(iter(shortfalls), None),
         title=proposal.title if proposal.steps_of(WriteRecords) else "",
         warnings=plan.warnings,
         record=next(iter(records or edits), None) if _is_about_one_record(proposal) else None,
-        action=action if records else "",
+        action=action if records or (deeds and settings) else "",
         undoable=[each.zone for each in undoable],
     )
 

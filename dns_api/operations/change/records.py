@@ -133,7 +133,9 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             if change.new is None:
                 await _delete(client, record, manager, dry_run=dry_run)
                 return change
-            manifest = _take_over(record.manifest) if change.old and change.old.has_revoked_key else record.manifest
+            manifest = (
+                as_hand_written(record.manifest) if change.old and change.old.has_revoked_key else record.manifest
+            )
             if manager and not dry_run:
                 manifest = current_action().stamp(manifest, change.old.manifest if change.old else None, manager)
             if change.old:
@@ -150,8 +152,8 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             record = rebased
 
 
-def _take_over(manifest: Manifest) -> Manifest:
-    """Make the record of a revoked update key a hand-written one. The history would credit its edit to that key."""
+def as_hand_written(manifest: Manifest) -> Manifest:
+    """Return the record of an update key as a hand-written one. Otherwise, the history would credit edits to the key."""
     metadata = dict(manifest["metadata"])
     for section in ("labels", "annotations"):
         metadata[section] = {

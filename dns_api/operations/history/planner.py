@@ -10,7 +10,7 @@ from functools import cached_property
 from controllers.api.group import API_VERSION, DESCRIPTION, RECORD_SETS
 from controllers.api.proxy import declare_proxy, leaves_proxy_open
 from controllers.api.traits import traits_of
-from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION, VALUES_ANNOTATION
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     Content,
@@ -176,9 +176,8 @@ class Planner:
         record = _with_notes(Record(manifest, zone.domain), state.notes).with_disabled(state.disabled)
         if DYNAMIC_LABEL in labels:
             # The gateway knows its RecordSets by their names, except those that a key has taken over.
-            record = record.with_annotation(KEY_ANNOTATION, state.key_name).with_annotation(
-                ADOPTED_ANNOTATION, key.name
-            )
+            marks = {KEY_ANNOTATION: state.key_name, VALUES_ANNOTATION: state.origins, ADOPTED_ANNOTATION: key.name}
+            record = _with_notes(record, marks)
         if DESCRIPTION not in state.notes:
             record = record.with_comment(record.comment or self._replaced_comment(key, target))
         self._add(None, record)

@@ -146,7 +146,7 @@ class Reversal:
             return None if record.key in own and len(own) > 1 else {record.key: replace(target, notes=notes)}
         if is_adoption:
             raise ConflictError("it has been edited since its records were adopted")
-        wanted = _reverse(record.type, before, after, current)
+        wanted = _reverse(record, before, after, current)
         _require_origins_hidden(target, record, (before, after, current), wanted)
         content, disabled = _build_content(record, current, wanted)
         merged = Target(content, disabled=disabled, notes=notes, proxied=target.proxied, is_forced=target.is_forced)
@@ -217,7 +217,8 @@ def _require_same_notes(steps: Sequence[RecordChange], record: Record) -> None:
         raise ConflictError("its comment has been changed since")
 
 
-def _reverse(kind: RecordType, before: _State, after: _State, current: _State) -> _State:
+def _reverse(record: Record, before: _State, after: _State, current: _State) -> _State:
+    kind = record.type
     added, removed = (
         first.values.keys() - second.values.keys() for first, second in ((after, before), (before, after))
     )
@@ -228,7 +229,7 @@ def _reverse(kind: RecordType, before: _State, after: _State, current: _State) -
     kept = {key: each for key, each in current.values.items() if key not in added}
     returning = {key: each for key, each in before.values.items() if key in removed and key not in kept}
     later = [each for key, each in kept.items() if key not in after.values]
-    if rival := find_rival_values(kind, returning.values(), later):
+    if rival := find_rival_values(record.fqdn, kind, returning.values(), later):
         raise ConflictError(f"its earlier value cannot stand beside {format_rdata(kind.code, rival)}")
 
     fields = dict(current.fields)

@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.api.action import read_stamp
 from controllers.api.group import NAMESPACES, RECORD_SETS
-from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import (
     Content,
     content_of,
@@ -17,7 +17,7 @@ from controllers.api.zone_history import (
 )
 from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal, WriteContext
-from dns_api.operations.change.records import Change, check_changes
+from dns_api.operations.change.records import Change, as_hand_written, check_changes
 from dns_api.operations.change.steps import AwaitRecords, WriteRecords, split_phases
 from dns_api.operations.history.planner import Planner
 from dns_api.operations.history.reading import History, read_history
@@ -210,21 +210,16 @@ async def _give_up_forbidden_keys(client: Client, changes: list[Change]) -> tupl
     except Forbidden:
         keys = {each.record.key for each in keyed}
         plain = [
-            replace(each, new=_as_hand_written(each.record)) if each.record.key in keys else each for each in changes
+            replace(each, new=replace(each.record, manifest=as_hand_written(each.record.manifest)))
+            if each.record.key in keys
+            else each
+            for each in changes
         ]
         cause = "returns as a hand-written record, because you may not give a record to an update key"
         return plain, [
             CommandError(f"{each.record} {cause}", "delete it before the key's next update") for each in keyed
         ]
     return changes, []
-
-
-def _as_hand_written(record: Record) -> Record:
-    labels = {name: text for name, text in record.meta.labels.items() if name != DYNAMIC_LABEL}
-    manifest = record.manifest | {"metadata": record.manifest["metadata"] | {"labels": labels}}
-    return (
-        replace(record, manifest=manifest).with_annotation(KEY_ANNOTATION, "").with_annotation(ADOPTED_ANNOTATION, "")
-    )
 
 
 def _is_from_earlier_run(record: Record, zone: StoredZone) -> bool:

@@ -14,7 +14,7 @@ from controllers.api.grant_access import list_access
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.zone import AllowedRecordSets, ZoneSpec
 from controllers.api.zone_history import BURST_GAP_S, EVICTION, RecordChange
-from controllers.api.zone_settings import SettingChange, compare_settings, is_withheld, read_zone_settings
+from controllers.api.zone_settings import SettingChange, Settings, compare_settings, is_withheld, read_zone_settings
 from dns_api.operations.change.diff import Row
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.setting import (
@@ -56,8 +56,10 @@ def compare_setting(change: SettingChange, zone: StoredZone) -> list[Row]:
     return [Row(label, "", *([] if each is None else [_as_json(each)] for each in (change.old, change.new)))]
 
 
-def refuse_settings(changes: Sequence[SettingChange], zone: StoredZone) -> Iterator[CommandError]:
-    """Yield an error for each edit that an undo leaves alone, with its earlier value and the way to set that."""
+def refuse_settings(
+    changes: Sequence[SettingChange], zone: StoredZone, current: Settings | None
+) -> Iterator[CommandError]:
+    """Yield an error for each edit that an undo leaves alone, with its earlier value and the way to take it back."""
     for change in changes:
         rows = compare_setting(change, zone)
         earlier = "; ".join(f"{row.name} was {', '.join(row.old) or 'not set'}" for row in rows)
@@ -71,7 +73,42 @@ def refuse_settings(changes: Sequence[SettingChange], zone: StoredZone) -> Itera
                 f"{problem}, such as its move", "move it back", cli_fix=f"see `dns-api zone move {zone.key}`"
             )
         else:
-            yield CommandError(f"{problem}: {earlier}", f"set that with `{_format_command(change, zone)}`")
+            now = change.new if current is None else current.get(change.path)
+            yield CommandError(f"{problem}: {earlier}", _advise(change, zone, now))
+
+
+def _advise(change: SettingChange, zone: StoredZone, now: Any) -> str:
+    """Return how to take back an edit of a setting whose value is `now`, without the later edits of it."""
+    if is_withheld(now):
+        return "it has been edited since, so set it by hand"
+    try:
+        wanted, remark = _reverse(change.old, change.new, now), ""
+    except ValueError:
+        wanted, remark = change.old, ", which also replaces a later edit"
+    if wanted == now:
+        return "that edit is no longer in effect"
+    return (
+        f"take that back with `{_format_command(change.model_copy(update={'old': wanted, 'new': now}), zone)}`{remark}"
+    )
+
+
+def _reverse(old: Any, new: Any, now: Any) -> Any:
+    """Return `now` without the difference between `old` and `new`. Raises ValueError if a later edit is in the way."""
+    if old in (new, now):
+        return now
+    if now == new:
+        return old
+    if all(isinstance(each, dict | None) for each in (old, new, now)):
+        old, new, now = old or {}, new or {}, now or {}
+        merged = {name: _reverse(old.get(name), new.get(name), now.get(name)) for name in old | new | now}
+        return {name: each for name, each in merged.items() if each is not None}
+    if all(isinstance(each, list | None) for each in (old, new, now)):
+        old, new, now = old or [], new or [], now or []
+        added = [each for each in new if each not in old]
+        if all(each in now for each in added):
+            returning = [each for each in old if each not in new and each not in now]
+            return [each for each in now if each not in added] + returning or None
+    raise ValueError("the same value has been edited again")
 
 
 def refuse_evictions(changes: Iterable[RecordChange], zone: StoredZone) -> Iterator[CommandError]:
@@ -140,9 +177,8 @@ def _format_command(change: SettingChange, zone: StoredZone) -> str:
 def _find_known(change: SettingChange) -> list[Setting]:
     """Return the settings of `dns-api zone set` that an edit consists of, or nothing if it has changed more than those."""
     old, new = _as_spec(change, change.old), _as_spec(change, change.new)
-    with suppress(
-        InputError, AttributeError, KeyError, TypeError
-    ):  # A provider may have another shape under that name.
+    # A provider may have another shape under the same name.
+    with suppress(InputError, AttributeError, KeyError, TypeError):
         changed = [each for each in SETTINGS.values() if each.texts(old) != each.texts(new)]
         edited = edit_spec(new, {each.name: _as_texts(each, old) for each in changed})
         if _without_empty(edited) == _without_empty(old) and (DNSSEC not in changed or len(changed) == 1):

@@ -27,6 +27,7 @@ class Target:
         has_unknown_origin: Whether that creation is from version 0.2.0, which did not note if it adopted records.
         is_forced: Whether commands have made all the changes since, although an update key manages the RecordSet.
         key_name: That update key.
+        origins: Which key had added each value of a deleted RecordSet, and when that expires.
         was_edited: Whether they were changed between `content` and their release.
     """
 
@@ -45,6 +46,7 @@ class Target:
     has_unknown_origin: bool = False
     is_forced: bool = False
     key_name: str = ""
+    origins: str = ""
 
 
 def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
@@ -99,4 +101,4 @@ def _before_unpublished(change: RecordChange, later: Target) -> Target:
 
 def _as_declared(target: Target, deleted: Declaration) -> Target:
     notes = dict.fromkeys(NOTE_ANNOTATIONS, "") | (deleted.notes or {})
-    return replace(target, notes=notes, labels=deleted.labels or {})
+    return replace(target, notes=notes, labels=deleted.labels or {}, origins=deleted.origins or "")

@@ -130,7 +130,8 @@ def _select_revision(key: ObjectKey, revision: int, history: History) -> Sequenc
         problem = f"revision {revision} of Zone {key} has reverted an edit at the provider, and changed no RecordSet"
         raise CommandError(problem, "to get those values back, add them to the record")
     source = next((each.source for each in stored.changes if each.source), "dns-api")
-    raise CommandError(f"revision {revision} of Zone {key} was made by {source}", "change that instead")
+    fix = "change the records where they come from, or they would return"
+    raise CommandError(f"revision {revision} of Zone {key} was made by {source}", fix)
 
 
 async def propose_undo_of_action(
@@ -233,7 +234,7 @@ async def _plan_part(reader: Reader, settled: Settled, undos: Undos, name: Owner
         problem = f"the history of {zone.domain} lacks some changes of revision {number}"
         skipped.append(CommandError(problem, "restore those records from a backup"))
     settings = [each for entry in entries for each in entry.settings if name is None]
-    return _Part(settled, planned, skipped, list(refuse_settings(settings, zone)))
+    return _Part(settled, planned, skipped, list(refuse_settings(settings, zone, history.settings)))
 
 
 def _find_targets(
@@ -254,9 +255,8 @@ def _find_targets(
     def is_undone(subject: Subject, record: Record | None) -> bool:
         return subject in undone or (record is not None and undos.is_in_effect(action_of(record), history.actions))
 
-    reversal = Reversal(
-        steps, rewind(steps), records.values(), history.items, is_undone, partial(may_have_adopted, zone)
-    )
+    declared = [each for each in records.values() if not each.is_overridable]  # A derived record gives way.
+    reversal = Reversal(steps, rewind(steps), declared, history.items, is_undone, partial(may_have_adopted, zone))
     targets, conflicts = reversal.plan({each for each in edited if each[0] in present.readable})
     left_alone = {step.key for step in steps if subject_of(step) in conflicts}
     blocked = {key: each for key, each in settled.blocked.items() if name in (None, present.records[key].name)}
