@@ -407,8 +407,8 @@ async def test_event_is_emitted_only_when_status_or_reason_changes(harness: Harn
     await harness.create(RECORD_SETS, CLAIM, WWW)
     await harness.reconcile_at(0)
     await harness.reconcile_at(1)
-    reported = ["Zone ZoneClassNotResolved", "RecordSet ZoneClassNotResolved"]
-    assert harness.recorder.reported == reported
+    reported = ["RecordSet ZoneClassNotResolved", "Zone ZoneClassNotResolved"]
+    assert sorted(harness.recorder.reported) == reported  # The two statuses are written at the same time.
     await wait_until(lambda: bool((reported := harness.core.record_sets.get(CLAIM)) and reported.status.conditions))
 
     edited = {"spec": {"ttl": 61}}
@@ -420,7 +420,7 @@ async def test_event_is_emitted_only_when_status_or_reason_changes(harness: Harn
     await wait_until(
         lambda: bool((reported := harness.core.record_sets.get(CLAIM)) and reported.status.observed_generation == 2)
     )
-    assert harness.recorder.reported == reported
+    assert sorted(harness.recorder.reported) == reported
 
 
 @pytest.mark.parametrize("foreign", [False, True])
