@@ -192,7 +192,7 @@ def _edit_large_zone(fleet: Fleet, hostnames: int) -> Results:
     yield Row(f"{title}: CPU seconds of the pod"), cost.pods_cpu_s
     yield Row(f"{title}: CPU seconds of kube-apiserver and etcd"), cost.plane_cpu_s
     yield (
-        Row(f"{title}: pod / kube-apiserver and etcd", quarter_above(0.59), SMALLEST),
+        Row(f"{title}: pod / kube-apiserver and etcd", quarter_above(0.63), SMALLEST),
         cost.pods_cpu_s / cost.plane_cpu_s,
     )
 
@@ -202,7 +202,7 @@ def _edit_large_zone(fleet: Fleet, hostnames: int) -> Results:
     restart_s = fleet.time_restart(hostnames - 1)
     yield (
         Row(
-            "From the start of the pod until an edit is published: seconds", quarter_above(5.2), SMALLEST, EXTERNAL_DNS
+            "From the start of the pod until an edit is published: seconds", quarter_above(8.5), SMALLEST, EXTERNAL_DNS
         ),
         restart_s,
     )
@@ -212,14 +212,14 @@ def _edit_large_zone(fleet: Fleet, hostnames: int) -> Results:
     names = _name_hosts("bulk", round(BULK_FACTOR * hostnames))
     ordinary = [build_ingress("bulk", f"app-{index}", [name], ["198.51.100.1"]) for index, name in enumerate(names)]
     yield from _edit_during(
-        fleet, ordinary, f"another namespace creates {len(ordinary):,} Ingresses", settled_s, quarter_above(27)
+        fleet, ordinary, f"another namespace creates {len(ordinary):,} Ingresses", settled_s, quarter_above(16)
     )
 
     # external-dns has no limit for a namespace, and would need hours for these million addresses.
     if fleet.release.has_record_sets:
         addresses = [f"198.51.100.{number}" for number in range(100)]
         large = [build_ingress("large", f"app-{each}", _name_hosts(f"x{each}", 500), addresses) for each in range(20)]
-        yield from _edit_during(fleet, large, "a third adds 20 of 18 KB", settled_s, quarter_above(50))
+        yield from _edit_during(fleet, large, "a third adds 20 of 18 KB", settled_s, quarter_above(37))
 
 
 def _name_hosts(prefix: str, count: int) -> list[str]:
