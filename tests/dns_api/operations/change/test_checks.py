@@ -26,6 +26,7 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
 from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.zone_history import Declaration
 from controllers.providers.hosted.contract import provider_manifest
 from dns_api.cli import change as cli_change
 from dns_api.cli.connection import Connection
@@ -405,6 +406,10 @@ class Site:
         names = "recordSetNamespace", "recordSetName", "observedGeneration"
         results = [{name: item[name] for name in names} | LIVE for item in published["spec"]["recordSets"]]
         undone = [change(key, situation.new, situation.old)] if situation.old != situation.new else []
+        if (
+            situation.new is None
+        ):  # A creation without a declaration is from 0.2.0, and a rollback would only release it.
+            undone = [each.model_copy(update={"after": Declaration()}) for each in undone]
         publish(self.api, published | {"status": {"recordSets": results}}, revision(1, *undone))
         variants = {
             "terminating": [zone(meta=DELETING), record_set(key, situation.new, held | DELETING)],
