@@ -1,4 +1,4 @@
-"""Escaping of control characters in everything that the CLI prints.
+"""The CLI's standard output and standard error, which escape control characters and lose nothing.
 
 Object names, annotations, record data and messages are written by other people. Printed as they are, they could
 clear the screen, write to the clipboard (OSC 52), or hide and reorder text (Unicode TR 36).
@@ -7,14 +7,29 @@ clear the screen, write to the clipboard (OSC 52), or hide and reorder text (Uni
 from __future__ import annotations
 
 import io
+import select
 import sys
-from collections.abc import Iterator
+from collections.abc import Buffer, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
-from typing import TextIO
+from typing import Literal, TextIO
 
 import typer
 
 from dns_api.operations.output.escaping import escape_text
+
+
+class _WaitingFile(io.FileIO):
+    """A file that writes everything, also to a full pipe that another process has made non-blocking.
+
+    Python's own streams then drop the rest. Making the pipe blocking would change it for that process too.
+    """
+
+    def write(self, data: Buffer) -> int:
+        content, written = memoryview(data), 0
+        while written < len(content):
+            select.select([], [self], [])
+            written += super().write(content[written:]) or 0
+        return written
 
 
 class _EscapingStream(io.TextIOBase):
@@ -52,8 +67,13 @@ def escaped_output() -> Iterator[None]:
     if sys.stdout is None or sys.stderr is None:  # The process was started with a closed descriptor.
         yield
         return
-    with (
-        redirect_stdout(_EscapingStream(typer.get_text_stream("stdout"))),
-        redirect_stderr(_EscapingStream(typer.get_text_stream("stderr"))),
-    ):
+    with redirect_stdout(_open_stream("stdout")), redirect_stderr(_open_stream("stderr")):
         yield
+
+
+def _open_stream(name: Literal["stdout", "stderr"]) -> _EscapingStream:
+    stream = typer.get_text_stream(name)
+    if getattr(sys, name) in (sys.__stdout__, sys.__stderr__):  # A program that embeds the CLI can have other streams.
+        file = _WaitingFile(stream.fileno(), "w", closefd=False)
+        stream = io.TextIOWrapper(file, stream.encoding, stream.errors, line_buffering=True)
+    return _EscapingStream(stream)

@@ -11,6 +11,7 @@ import glob
 import io
 import json
 import os
+import select
 import stat
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -55,7 +56,10 @@ def read_stream(stream: BinaryIO, name: str, limit_bytes: int = MAX_FILE_BYTES) 
     """Read to the end of a stream whose size is not known in advance, such as standard input."""
     content = io.BytesIO()
     with _naming(name):
-        while chunk := stream.read(_CHUNK_BYTES):
+        while (chunk := stream.read(_CHUNK_BYTES)) != b"":
+            if not chunk:  # None says that a non-blocking pipe is empty for now, but has not ended.
+                select.select([stream], [], [])
+                continue
             if content.tell() + len(chunk) > limit_bytes:
                 raise _too_large(name, limit_bytes)
             content.write(chunk)
