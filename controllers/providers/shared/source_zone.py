@@ -120,6 +120,7 @@ class SourceZone:
             sets this to empty text, which allows pruning.
         default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state no TTL.
         unproxied_sets: The names and types for which the source states that Cloudflare does not proxy them.
+        disabled: The record sets that the source keeps without serving them. They can conflict with the others.
     """
 
     origin: WireName
@@ -139,6 +140,7 @@ class SourceZone:
     gap: str = "the source is not known to be the whole zone"
     default_ttl_sets: frozenset[tuple[str, str]] = frozenset()
     unproxied_sets: set[tuple[str, str]] = field(default_factory=set)
+    disabled: SourceZone | None = None
 
     @classmethod
     def for_domain(cls, domain: str, provider: str | None = None, zone_id: str | None = None) -> SourceZone:

@@ -77,6 +77,8 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_
     pruned = {each.key: each for each in extra} if prune else {}
 
     plan = Convergence(extra=[] if prune else extra)
+    disabled = _pair_disabled(source, editor)
+    leaving = {*pruned, *(old.key for _, old in disabled if old)}
     for new, old in _pair_with_served(source, editor):
         comment = _imported_comment(new)
         if _is_derived_here(new, editor):
@@ -88,17 +90,61 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_
                 _plan_comment(plan, old, comment)
             elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
                 plan.left_alone[new.fqdn, new.type] = Writer(Origin.OTHER_WRITER, _name_holder(old))
-        elif obstacle := _find_obstacle(editor, new, pruned) or (
+        elif obstacle := _find_obstacle(editor, new, leaving) or (
             old and _find_unread_value(old, new, source, unplaced)
         ):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
             fields = _merge_fields(editor.find(new.name, new.type) or old, new)
             plan.changes.append(editor.put(new.name, new.type, fields).with_comment(comment))
+    _plan_disabled(plan, editor, disabled)
     deleted = without_counterparts(list(pruned.values()), ((each.name, each.type) for each in plan.skipped))
     plan.changes += map(editor.remove, deleted)
     plan.pruned = PrunedShare(len(deleted), len(list_prunable(editor)))
     return plan
+
+
+def _pair_disabled(source: ZoneImport, editor: ZoneEditor) -> list[tuple[Record, Record | None]]:
+    """Return each disabled record of the source with the namespace's RecordSet that is to hold it, if there is one."""
+    records = [Record(each, source.domain) for each in source.record_sets]
+    served = {(each.name, each.type) for each in records if not each.disabled}
+    pairs = []
+    for new in (each for each in records if each.disabled):
+        own = [each for each in editor.records_at(new.name) if each.type is new.type and editor.is_own(each)]
+        # A fragment does not say which values are to be served, so it takes none offline.
+        if source.is_fragment or (new.name, new.type) in served:
+            own = [each for each in own if each.disabled]
+        # A served RecordSet comes first, and then the disabled one that has these values already.
+        pairs.append((new, min(own, key=lambda each: (each.disabled, _values(each) != _values(new)), default=None)))
+    return pairs
+
+
+def _plan_disabled(plan: Convergence, editor: ZoneEditor, pairs: Sequence[tuple[Record, Record | None]]) -> None:
+    """Plan the source's disabled records, after the served ones."""
+    written = {each.record.key for each in plan.changes}
+    for new, old in pairs:
+        comment = _imported_comment(new)
+        if old and old.key in written:  # It is enabled, because the source also has served values.
+            old = None
+        disabled = [each for each in editor.records_at(new.name) if each.disabled and each.key not in written]
+        if old is None and any(_has_same_answer(each, new) for each in disabled):
+            continue  # Another namespace or a tool keeps these values.
+        if old is None:
+            created = editor.build(new.name, new.type, _merge_fields(None, new), taken=written)
+            plan.changes.append(Change(None, created).with_comment(comment))
+        elif old.disabled and _is_equal(old, new):
+            _plan_comment(plan, old, comment)
+        elif _is_equal(old, new):
+            plan.changes.append(editor.switch(old, True).with_comment(comment))
+        elif _breaks_routing(old, new):
+            plan.skipped.append(SkippedRecordSet(new.name, new.type, *_routing_obstacle(old)))
+        else:
+            fields = _merge_fields(old, new) | {"adoption": None}
+            plan.changes.append(editor.update(old, fields).with_comment(comment))
+
+
+def _has_same_answer(old: Record, new: Record) -> bool:
+    return (old.type, _alias(old), _values(old)) == (new.type, _alias(new), _values(new))
 
 
 def _plan_comment(plan: Convergence, old: Record, comment: str | None) -> None:
@@ -125,8 +171,7 @@ def _needs_fallback(editor: ZoneEditor, new: Record) -> bool:
         return False
     if own and own.status is ObjectStatus.LIVE:  # Such as an AAAA record beside the A record of an Ingress.
         return False
-    is_same_answer = (held.type, _alias(held), _values(held)) == (new.type, _alias(new), _values(new))
-    return is_same_answer or (own is not None and own.is_fallback)
+    return _has_same_answer(held, new) or (own is not None and own.is_fallback)
 
 
 def _plan_fallback(
@@ -161,7 +206,7 @@ def _is_derived_here(record: Record, editor: ZoneEditor) -> bool:
 
 def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[Record, Record | None]]:
     """Yield each record of the source with the one that is served, unless that is included and will be overridden."""
-    records = [Record(each, source.domain) for each in source.record_sets]
+    records = [Record(each, source.domain) for each in source.record_sets if not each["spec"].get("disabled")]
     pairs = [(new, editor.find_published(new.name, new.type)) for new in records]
     changed_types: dict[str, list[RecordType]] = {}
     for new, old in pairs:
@@ -218,13 +263,17 @@ def _find_obstacle(editor: ZoneEditor, new: Record, pruned: Collection[ObjectKey
     if holder and not editor.is_own(holder):
         return SkipReason.UNMANAGED, _describe_holder(holder)
     if holder and _breaks_routing(holder, new):
-        return SkipReason.CONFLICT, f"{holder} has a routing policy that the source lacks; edit the record yourself"
+        return _routing_obstacle(holder)
     for other in editor.excluded_by(new.name, new.type):
         if not editor.is_own(other):
             return SkipReason.CONFLICT, _describe_holder(other)
         if other.key not in pruned:
             return SkipReason.CONFLICT, f"{other} exists; delete it first"
     return None
+
+
+def _routing_obstacle(holder: Record) -> tuple[SkipReason, str]:
+    return SkipReason.CONFLICT, f"{holder} has a routing policy that the source lacks; edit the record yourself"
 
 
 def _breaks_routing(old: Record, new: Record) -> bool:

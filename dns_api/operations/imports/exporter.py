@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import groupby
 from typing import Final
 
 from pydantic import ValidationError
@@ -33,12 +34,14 @@ from lib.kube.objects import ReadOnlyManifest
 from lib.zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
 from lib.zonemodel.name import APEX, Fqdn, to_wire, validate_domain_name
 from lib.zonemodel.records import RecordType
-from lib.zonemodel.rrset import ZoneData
+from lib.zonemodel.rrset import RRset, ZoneData
 from lib.zonemodel.snapshot import Snapshot, rrsets
+from lib.zonemodel.zonefile.budget import DISABLED_PREFIX
 from lib.zonemodel.zonefile.codec import format_zone_file, single_line, with_comment
 
 _KINDS: Final = frozenset({ZONES.kind, RECORD_SETS.kind, ZONE_CLASSES.kind, HOSTED_ZONES.kind})
 _UNKNOWN_PROVIDER: Final = {"name": "unknown", "version": "v1"}
+_INCOMPLETE: Final = "a zone file needs its values and its TTL"
 _WORD: Final = re.compile(r"[A-Za-z0-9_.*/\\-]+")
 
 
@@ -71,7 +74,7 @@ class ZoneExport:
 
     Attributes:
         aliases: The ALIAS lines for the zone file.
-        omitted: Comment lines that name the record sets that are disabled, wait for a source, or consist only of a routing policy.
+        omitted: Comment lines for the record sets that are disabled, wait for a source, or consist only of a routing policy.
         has_settings: Whether comments have Cloudflare's settings, which every line of a record set needs.
         notice: A warning that the provider has, or may have, further records. The file starts with it too.
     """
@@ -139,10 +142,10 @@ def _export(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, now_s
     )
     records = []
     for record in _to_records(members, zone, domain, is_stored=options.is_stored):
-        if record.rdatas and (record.ttl or record.has_automatic_ttl):
+        if _has_values_and_ttl(record):
             records.append(record)
-        else:  # A third-party Provider can make both fields optional.
-            skipped.append(f"{_label(record.manifest)}: a zone file needs its values and its TTL")
+        else:
+            skipped.append(f"{_label(record.manifest)}: {_INCOMPLETE}")
     record_sets = tuple(map(_to_record_set, records))
     comments = {(to_wire(each.fqdn), each.type.code): (_comment_with_settings(each),) for each in records}
     snapshot = Snapshot(
@@ -155,7 +158,9 @@ def _export(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, now_s
         {"": record_sets},
     )
     data = ZoneData(to_wire(domain), tuple(rrsets(snapshot)), comments=comments)
-    omitted = _format_omitted(each for each in manifests if _belongs_to_zone(each, zone))
+    of_zone = [each for each in manifests if _belongs_to_zone(each, zone)]
+    omitted = _format_disabled(of_zone, zone, domain, options, skipped)
+    omitted += _format_omitted(each for each in of_zone if not _is_disabled(each))
     return ZoneExport(
         data,
         tuple(skipped),
@@ -176,12 +181,62 @@ def _describe_unmanaged(zone: ReadOnlyManifest, unmanaged: Sequence[str] | None)
     return ""
 
 
+def _format_disabled(
+    members: Iterable[ReadOnlyManifest],
+    zone: ReadOnlyManifest,
+    domain: Fqdn,
+    options: ExportOptions,
+    skipped: list[str],
+) -> list[str]:
+    """Return the comment lines from which an import restores disabled record sets. Append any loss to `skipped`."""
+    disabled = [each for each in members if _is_disabled(each) and not _text(each, "metadata.deletionTimestamp")]
+    disabled.sort(key=lambda each: (_name_and_type(each), _key(each)[0] != _key(zone)[0], _key(each)))
+    lines: list[str] = []
+    for _, same in groupby(disabled, _name_and_type):
+        # Disabled RecordSets can share a name and type. An import would merge their values, so it reads only the first.
+        for index, manifest in enumerate(same):
+            try:
+                records = _format_record_set(manifest, zone, domain, options)
+            except ZoneExportError as error:
+                skipped += str(error).splitlines()
+                records = [_name_and_type(manifest)]
+            if _is_routed(manifest) and not _has_only_routing(manifest):
+                skipped.append(f"{_label(manifest)}: a zone file cannot express its routing")
+            lines += (("; also disabled: " if index else DISABLED_PREFIX) + each for each in records)
+    return lines
+
+
+def _format_record_set(
+    manifest: ReadOnlyManifest, zone: ReadOnlyManifest, domain: Fqdn, options: ExportOptions
+) -> list[str]:
+    """Return the lines that one RecordSet would have if it were served. Raises ZoneExportError."""
+    if _alias_target(manifest):
+        return list(_format_aliases([manifest]))
+    if _has_only_routing(manifest):
+        raise ZoneExportError(f"{_label(manifest)}: a zone file cannot express its routing between aliases")
+    (record,) = _to_records([manifest], zone, domain, is_stored=options.is_stored)
+    if not _has_values_and_ttl(record):
+        raise ZoneExportError(f"{_label(manifest)}: {_INCOMPLETE}")
+    rrset = RRset(to_wire(record.fqdn), record.type.code, record.ttl or AUTO_TTL_S, tuple(record.rdatas))
+    comments = {(rrset.owner, rrset.rdtype): (_comment_with_settings(record),)}
+    text = format_zone_file(ZoneData(to_wire(domain), (rrset,), comments=comments), repeats_comments=True)
+    _origin, *lines = text.splitlines()
+    return lines
+
+
+def _has_values_and_ttl(record: Record) -> bool:
+    """A third-party Provider can make both fields optional."""
+    return bool(record.rdatas and (record.ttl or record.has_automatic_ttl))
+
+
+def _name_and_type(manifest: ReadOnlyManifest) -> str:
+    return single_line(f"{_text(manifest, 'spec.name')} {_text(manifest, 'spec.type')}")
+
+
 def _format_omitted(members: Iterable[ReadOnlyManifest]) -> Iterator[str]:
     for manifest in members:
-        subject = single_line(f"{_text(manifest, 'spec.name')} {_text(manifest, 'spec.type')}")
-        if _is_disabled(manifest):
-            yield f"; disabled: {subject}"
-        elif is_waiting_fallback(manifest):
+        subject = _name_and_type(manifest)
+        if is_waiting_fallback(manifest):
             yield f"; fallback for a source: {subject}"
         elif _has_only_routing(manifest):
             yield f"; routing not exported: {subject}"

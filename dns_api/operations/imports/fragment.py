@@ -32,6 +32,8 @@ def merge_fragment(
     for manifest in fragment.record_sets:
         record = Record(manifest, fragment.domain)
         existing = editor.find_served(record.name, record.type)
+        if existing and record.disabled and not existing.disabled:
+            existing = None  # The pasted lines become a RecordSet of their own, and the served values stay.
         if existing and (record.name, record.type) in default_ttl_sets:
             record = _keep_ttl(record, existing)
         if existing and record.type in _MERGED_TYPES:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Final
 
@@ -140,7 +140,29 @@ def import_zone(zone: ZoneData | SourceZone, target: ImportTarget, limit: int | 
     Raises ZoneImportError if the domain name is invalid or the requested ZoneClass cannot be built.
     """
     source = SourceZone.from_zone(zone) if isinstance(zone, ZoneData) else zone
-    return _Importer(source, target).run(limit)
+    result = _Importer(source, target).run(limit)
+    return _with_disabled(result, source.disabled, target, limit) if source.disabled else result
+
+
+def _with_disabled(result: ZoneImport, source: SourceZone, target: ImportTarget, limit: int | None) -> ZoneImport:
+    """Add a source's disabled record sets. They hold no names, so each type is converted alone and conflicts with none."""
+    types = sorted({each.rdtype for each in source.rrsets})
+    parts = [
+        replace(source, aliases=[], rrsets=[each for each in source.rrsets if each.rdtype == code]) for code in types
+    ]
+    manifests, skipped, changed = list(result.record_sets), list(result.skipped), list(result.changed)
+    served_names = {each["metadata"]["name"] for each in manifests}
+    for part in (*parts, replace(source, rrsets=[])):
+        converted = _Importer(part, target).run(None)
+        skipped += (each for each in converted.skipped if each not in source.skipped)  # The reader has reported those.
+        changed += converted.changed
+        for manifest in converted.record_sets:
+            if manifest["metadata"]["name"] in served_names:
+                manifest["metadata"]["name"] += "-disabled"
+            manifests.append(Record(manifest, result.domain).with_disabled(True).manifest)
+    imported = tuple(manifests[:limit])
+    over_limit = result.over_limit + len(manifests) - len(imported)
+    return replace(result, record_sets=imported, skipped=tuple(skipped), changed=tuple(changed), over_limit=over_limit)
 
 
 def _external_provider() -> ProviderRegistration:

@@ -455,15 +455,17 @@ class ZoneEditor:
         manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
         return self._change(old, replace(old, manifest=manifest))
 
-    def build(self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any]) -> Record:
-        """Return a new RecordSet with an unused object name, whatever exists at the DNS name."""
+    def build(
+        self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any], taken: Container[ObjectKey] = ()
+    ) -> Record:
+        """Return a new RecordSet, whatever exists at the DNS name. Its object name is neither in use nor `taken`."""
         zone = self._zone.key
         manifest = build_record_set(name, kind, fields, zone.name, self._namespace, self._zone.spec.provider)
         if zone.namespace != self._namespace:
             manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
         usual, numbers = manifest["metadata"]["name"], count(2)
         # The usual object name can be in use, for example by a RecordSet that is still terminating. Append a number.
-        while ObjectKey.parse(manifest) in self._keys:
+        while (key := ObjectKey.parse(manifest)) in self._keys or key in taken:
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
         return Record(manifest, self._domain)
 

@@ -27,6 +27,9 @@ from lib.base.paths import exists
 from lib.zonemodel.zonefile.generate import MAX_GENERATED, GenerateError, estimate_length, parse_directive
 from lib.zonemodel.zonefile.reader import MAX_ENTRY_CHARS, MAX_INCLUDE_DEPTH, Location, ZoneFileError, decode_zone_text
 
+DISABLED_PREFIX: Final = "; disabled: "
+"""The start of a comment that holds a disabled record. An import parses that record, so it counts like the others."""
+
 _DIRECTIVE: Final = re.compile(r"\$((?i:INCLUDE|GENERATE))\b.*")
 _DIRECTIVE_BYTES: Final = re.compile(rb"\$(?i:INCLUDE|GENERATE)")
 _GENERATED_DIRECTIVE: Final = re.compile(r"[$\\]\$(INCLUDE|GENERATE)\s", re.IGNORECASE)
@@ -170,6 +173,7 @@ class ReadBudget:
         if long_line := _LONG_LINE.search(text):
             raise _entry_error(text, long_line.start(), name)
         size[Unit.RECORDS] = self.limits.count(Unit.RECORDS, _find_entries(text, name))
+        size[Unit.RECORDS] += text.count(f"\n{DISABLED_PREFIX}")
         # Looking up a file is slow, so first count the directives alone.
         includes = self.limits.count(Unit.FILES, _INCLUDE_LINE.finditer(text))
         self.limits.check(size + Counter({Unit.FILES: includes}), Location(name, 1))

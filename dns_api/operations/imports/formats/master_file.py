@@ -33,12 +33,15 @@ from lib.zonemodel.name import is_within
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import ZoneData
+from lib.zonemodel.zonefile.budget import DISABLED_PREFIX
 from lib.zonemodel.zonefile.reader import IncludedFiles, Location, ZoneFileError
 
 NO_FRAGMENT_ORIGIN: Final = "there is no SOA record; to add records to an existing zone, set --origin"
 _SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
 _NOT_EXPORTED: Final = re.compile(r"^; routing not exported: (\S+) (\S+)", re.MULTILINE)
 """The line that `dns-api zone export` writes for a record set that consists only of a routing policy."""
+_DISABLED: Final = re.compile(rf"^{DISABLED_PREFIX}([^\s;$]+[ \t]+\d+[ \t]+IN[ \t]+\S+[ \t]+[^\s;].*)", re.MULTILINE)
+"""A record of a disabled record set, in the full form that `dns-api zone export` writes. Other comments stay comments."""
 _BELOW_AT_SIGN: Final = re.compile(r"^([\w*.-]+)\.@(?=[ \t])", re.MULTILINE)
 """An owner such as `_sip._tls.@`, which GoDaddy writes for a relative name."""
 _ORIGIN: Final = re.compile(r"^\$ORIGIN[ \t]+([^\s;]+)", re.IGNORECASE | re.MULTILINE)
@@ -75,7 +78,7 @@ def _read_fragment(text: str, origin: str | None, name: str, default_ttl_s: int 
     source = _read_records(text, name, lambda standard: parse_fragment(standard, origin, name, unparsed), unparsed)
     source.gap = "a source without an SOA record is not a whole zone"
     has_routing = any(each.reason is SkipReason.ROUTING for each in source.skipped)
-    if not source.rrsets and not source.aliases and not has_routing:
+    if not source.rrsets and not source.aliases and not has_routing and not source.disabled:
         errors = [each.error for each in unparsed]
         raise join_errors(errors) if errors else Location(name, 1).error(f"there are no records in {origin}")
     records = [each for each in source.rrsets if (each.owner, each.rdtype) != (source.origin, rdtype.NS)]
@@ -146,7 +149,35 @@ def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unpars
     for owner, kind in _NOT_EXPORTED.findall(text):
         detail = "the export could not express it, so an existing record set is kept"
         source.skipped.append(SkippedRecordSet(owner, kind, SkipReason.ROUTING, detail))
+    if _DISABLED.search(text):
+        _add_disabled(source, text, name)
     return source
+
+
+def _add_disabled(source: SourceZone, text: str, name: str) -> None:
+    """Read the disabled records. Name servers load the file whatever its comments say, so a mistake is not an error."""
+    # The other lines become empty, so that a message has the right line number.
+    lines = []
+    for line in text.split("\n"):
+        if record := _DISABLED.match(line):
+            lines.append(record[1])
+        else:
+            lines.append(line if _ORIGIN.match(line) else "")
+    origin = name_text(source.origin)
+    unparsed: list[UnparsedRecord] = []
+    try:
+        disabled = _read_records(
+            "\n".join(lines), name, lambda standard: parse_fragment(standard, origin, name, unparsed), unparsed
+        )
+    except ZoneFileError as error:
+        source.assumptions.append(f"no disabled record is imported: {error}")
+        return
+    source.assumptions += disabled.assumptions
+    source.assumptions += (
+        f"the disabled {each.name} {each.type} is not imported: {each.detail}" for each in disabled.skipped
+    )
+    source.unproxied_sets |= disabled.unproxied_sets
+    source.disabled = disabled
 
 
 def _build_source(zone: ZoneData, unparsed: Iterable[UnparsedRecord]) -> SourceZone:

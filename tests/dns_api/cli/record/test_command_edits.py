@@ -34,7 +34,7 @@ def test_disabled_record_is_kept_but_not_served(up: Up, cli: Cli, run: Callable[
     (disabled,) = listed()
     assert (disabled["status"], disabled["values"], disabled["comment"]) == ("Disabled", ["192.0.2.1"], "kept")
     exported = run("zone export zone")
-    assert ("192.0.2.1" in exported, "; disabled: www A" in exported) == (False, True)
+    assert [line for line in exported.splitlines() if "www" in line] == ["; disabled: www 300 IN A 192.0.2.1 ; kept"]
     assert "0 to create, 0 to change, 0 to delete" in cli.ok(
         "zone", "import", "-", "--apply", "--prune", stdin=exported
     )
