@@ -22,8 +22,8 @@ def merge_proxy_settings(result: ZoneImport, source: SourceZone, editor: ZoneEdi
     for manifest in result.record_sets:
         record, spec = Record(manifest, result.domain), manifest["spec"]
         key = record.name, record.type
-        # A source can have a disabled and a served record set under one key, of which only one is proxied.
-        if key in source.unproxied_sets and not record.is_proxied:
+        stated = source.disabled if record.disabled and source.disabled else source
+        if key in stated.unproxied_sets:
             existing = editor.find_served(*key)
             # Without the option, a proxied name would stay proxied, and a new name could inherit a wildcard's proxy.
             # Records that are adopted keep their setting.

@@ -176,7 +176,6 @@ def _add_disabled(source: SourceZone, text: str, name: str) -> None:
     source.assumptions += (
         f"the disabled {each.name} {each.type} is not imported: {each.detail}" for each in disabled.skipped
     )
-    source.unproxied_sets |= disabled.unproxied_sets
     source.disabled = disabled
 
 
