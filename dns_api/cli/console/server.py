@@ -18,7 +18,6 @@ from typing import Any, Final
 import jinja2
 from aiohttp import web
 from aiohttp.typedefs import Handler
-from yarl import URL
 
 from dns_api.cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
 from dns_api.cli.console.permissions import PermissionCache, Permissions, describe_refusal
@@ -55,6 +54,8 @@ _SESSION: Final = web.RequestKey("session", Session)
 _ROOT: Final = f"/{{root:[0-9a-f]{{16}}|{PROXY_ROOT}}}"
 _PAGE: Final = re.compile(r"/[a-z][a-z0-9./-]*(\?[!-~]*)?")
 _PASTED_TOKEN: Final = re.compile(r"""(?:token["']?\s*[:=]|bearer\s)\s*["']?([^\s"'&]+)""", re.IGNORECASE)
+_RESULT: Final = "result"
+"""The query parameter with the ID of a message. console.js removes it from the address bar."""
 SAVED_SESSION_S: Final = 30 * 86400
 HEADERS: Final = {
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
@@ -109,13 +110,18 @@ class Link:
 
 @dataclass(frozen=True, slots=True)
 class Redirect:
-    """A redirect, with a message for the next page. Only `review.report` words a result, or sets `is_success`."""
+    """A redirect, with a message for the next page. Only `review.report` words a result, or sets `is_success`.
+
+    Attributes:
+        command: A command to copy, which the last sentence of the message introduces.
+    """
 
     path: str
     message: str = ""
     is_warning: bool = False
     is_success: bool = False
     links: Sequence[Link] = ()
+    command: str = ""
 
     @property
     def tone(self) -> str:
@@ -180,17 +186,25 @@ class Console:
                 return await handler(request)
             session = await self._sessions.find(request)
             if session is None:
-                return self._render(request, Page("login", 401, wanted=_page_asked_for(request)))
+                return self._ask_to_sign_in(request)
             request[_SESSION] = session
             async with self._sessions.use(session):
                 return await handler(request)
         except web.HTTPClientError as error:
             return self._render(request, Page("error", error.status, title=error.reason, lines=[error.text]))
         except KubeError as error:
+            if isinstance(error, Unauthorized) and (session := request.get(_SESSION)) and session.has_token:
+                del request[_SESSION]  # The token was revoked during this request.
+                return self._ask_to_sign_in(request)
             return self._render(request, self._error_page(error))
         except CommandError as error:
             page = Page("error", 422, title="The request failed", lines=error.plain.splitlines())
             return self._render(request, page)
+
+    def _ask_to_sign_in(self, request: web.Request) -> web.Response:
+        # Someone who follows a colleague's link has no cookie for its path, and does not come from a page of the console.
+        has_ended = COOKIE in request.cookies or request.headers.get("Sec-Fetch-Site") == "same-origin"
+        return self._render(request, Page("login", 401, wanted=_page_asked_for(request), has_ended=has_ended))
 
     def _check_origin(self, request: web.Request) -> None:
         """Raise HTTPForbidden for a request that another site has made, or that falsely claims to be the proxy's."""
@@ -246,15 +260,16 @@ class Console:
     async def _serve(self, view: View, request: web.Request) -> web.Response:
         session = request[_SESSION]
         form, is_post, cluster = await _read_checked_form(request), request.method == "POST", session.cluster
+        form.pop(_RESULT, None)
         if is_post:  # A Zone may have been re-created with another domain or provider.
             cluster.partial_zones.clear()
         result = await view(Request(cluster, request.match_info, form, is_post, session.user, session.permissions))
         if isinstance(result, Redirect):
-            root = f"/{session.login.root}"
-            session.messages = {root + URL(result.path).path: result}
-            return web.Response(status=303, headers={"Location": root + result.path})
+            location = f"/{session.login.root}{result.path}"
+            if result.message:
+                location += f"{'&' if '?' in location else '?'}{_RESULT}={session.keep_result(result)}"
+            return web.Response(status=303, headers={"Location": location})
         if isinstance(result, Page):
-            message = session.messages.pop(request.path, None)
             storage_problem = await _find_storage_problem(cluster)
             if zone := result.context.get("zone"):
                 result.context["has_withdrawals"] = await cluster.has_withdrawals(zone)
@@ -268,7 +283,7 @@ class Console:
             result.context["may"] = await session.permissions.read(cluster, zone)
             result.context["role"] = await cluster.highest_role()
             result.context["shows_namespaces"] = await cluster.has_several_namespaces()
-            return self._render(request, result, form=form, message=message, storage_problem=storage_problem)
+            return self._render(request, result, form=form, storage_problem=storage_problem)
         return result
 
     def _error_page(self, error: KubeError) -> Page:
@@ -296,6 +311,7 @@ class Console:
                 "root": f"/{session.login.root}",
                 "csrf": session.login.csrf,
                 "session": session,
+                "message": session.take_result(request.query.get(_RESULT, "")),
                 "has_tokens": self._sessions.logins.is_persistent or self._cluster.connection.is_standalone,
                 "server": self._cluster.connection.server,
             }

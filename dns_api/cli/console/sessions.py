@@ -6,7 +6,7 @@ import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
@@ -20,10 +20,14 @@ from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import Unauthorized
 
+if TYPE_CHECKING:
+    from dns_api.cli.console.server import Redirect
+
 COOKIE: Final = "dns-api-console"
 PROXY_ROOT: Final = "sso"
 """The first segment of the paths behind a proxy. There is no cookie to protect, so links work for everyone."""
 MAX_SESSIONS: Final = 256
+MAX_RESULTS: Final = 64
 IDLE_S: Final = 600
 """After this time without a request, a session's caches are dropped."""
 
@@ -35,14 +39,15 @@ class Session:
     Attributes:
         user: The name to show. It is empty for the owner, who acts with the console's own credentials.
         credential: What the client was made for: a named token or a Person.
-        messages: What the page at a path shows once, after a redirect.
+        results: The messages of recent requests, by an ID that only the redirect of that request has. The user may have
+            several windows open on one page, and each must get the result of its own change.
     """
 
     cluster: Cluster
     login: Login
     user: str = ""
     credential: object = field(default=None, repr=False)
-    messages: dict[str, object] = field(default_factory=dict)
+    results: dict[str, Redirect] = field(default_factory=dict)
     used_at: float = field(default_factory=system.monotonic)
     requests: int = 0
     permissions: PermissionCache = field(default_factory=PermissionCache)
@@ -50,6 +55,26 @@ class Session:
     @property
     def is_proxied(self) -> bool:
         return self.login.root == PROXY_ROOT
+
+    @property
+    def has_token(self) -> bool:
+        """Whether the user has signed in with a named token."""
+        return bool(self.user) and not self.is_proxied
+
+    def keep_result(self, result: Redirect) -> str:
+        """Store a message, and return its ID."""
+        if len(self.results) >= MAX_RESULTS:
+            del self.results[next(iter(self.results))]
+        result_id = system.token_hex(8)
+        self.results[result_id] = result
+        return result_id
+
+    def take_result(self, result_id: str) -> Redirect | None:
+        """Return a message. It is shown once, unless it has a command that the user may need after a reload."""
+        result = self.results.get(result_id)
+        if result and not result.command:
+            del self.results[result_id]
+        return result
 
 
 class Sessions:

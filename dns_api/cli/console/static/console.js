@@ -1,5 +1,5 @@
 // Optional enhancements of all pages. Every page also works without JavaScript.
-import { readDraft, writeDraft } from "./drafts.js";
+import { markInput, readDraft, willRestore, writeDraft } from "./drafts.js";
 import { $, $$, refresh } from "./page.js";
 import { isBusy, startProgress } from "./progress.js";
 
@@ -12,6 +12,9 @@ else if (localStorage.root) {
   delete localStorage.root;
   if (location.pathname === "/" && !location.search) location.replace(`${root}/`);
 }
+
+// The ID of a result has done its job, unless the message is to stay after a reload.
+if (!$("#result-command")) history.replaceState(history.state, "", location.href.replace(/[?&]result=\w+(?=#|$)/, ""));
 
 async function poll() {
   if (!document.hidden && !isBusy()) await refresh();
@@ -34,12 +37,21 @@ function keepInput(form) {
 }
 for (const type of ["input", "change"]) addEventListener(type, ({ target }) => keepInput(target.closest("form")));
 
+const discardInput = () => history.replaceState({ ...history.state, drafts: {} }, "");
+addEventListener("click", (event) => {
+  if (event.target.closest("a[data-cancel]") && !event.defaultPrevented) discardInput();
+});
+
 const submitted = JSON.parse(sessionStorage.submitted ?? "null");
 delete sessionStorage.submitted;
 const [navigation] = performance.getEntriesByType("navigation");
 if (submitted?.action === location.href && navigation.type === "navigate" && !navigation.redirectCount) {
   history.replaceState(submitted.state, "", submitted.from);
+  if ($("[data-saved]")) discardInput();
   for (const form of pageForms()) if ($("[aria-invalid], .notice.bad", form) || $("[name^=was-]", form)) keepInput(form);
+  if (submitted.isRestored) pageForms().forEach(markInput);
+} else if (navigation.type === "navigate") {
+  discardInput(); // A link to the address that is already shown keeps the history entry.
 } else {
   addEventListener("load", () => {
     for (const form of pageForms()) writeDraft(form, history.state?.drafts?.[nameOf(form)] ?? {});
@@ -53,10 +65,11 @@ addEventListener("submit", (event) => {
   if (event.defaultPrevented || form.method !== "post" || event.submitter?.matches("[data-download]")) return;
   const action = new URL(event.submitter?.getAttribute("formaction") ?? form.getAttribute("action"), location).href;
   stopProgress = startProgress(form, event.submitter);
+  const request = { action, from: location.href, isRestored: willRestore(form, event.submitter) };
   try {
-    sessionStorage.submitted = JSON.stringify({ action, from: location.href, state: history.state });
+    sessionStorage.submitted = JSON.stringify({ ...request, state: history.state });
   } catch {
-    sessionStorage.submitted = JSON.stringify({ action, from: location.href });
+    sessionStorage.submitted = JSON.stringify(request);
   }
 });
 addEventListener("pageshow", () => stopProgress?.());

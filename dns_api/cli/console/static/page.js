@@ -12,11 +12,15 @@ export function element(tag, attributes, ...children) {
   return node;
 }
 
-/** Request a page, with a POST if there is a `body`. `page` is null if the console does not respond. */
+/**
+ * Request a page, with a POST if there is a `body`. `page` is null if the console does not respond.
+ * If the session has ended, nothing on this page works any longer. The sign-in form then takes its place.
+ */
 export async function load(url, body) {
   try {
     const response = await fetch(url, body && { method: "POST", body });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    if (page.getElementById("sign-in")) return new Promise(() => location.reload());
     localizeTimes(page);
     return { page, url: new URL(response.url), isRedirected: response.redirected };
   } catch {
@@ -24,7 +28,7 @@ export async function load(url, body) {
   }
 }
 
-/** Show the result message of another page on this one. The server sends each message only once. */
+/** Show the result of a request that this window has made. `page` is the page that the request has led to. */
 export function showMessage(page) {
   const message = $(MESSAGE, page);
   if (!message) return;
@@ -85,7 +89,6 @@ export const discardRefreshes = () => ++latest;
 export async function refresh() {
   const request = discardRefreshes();
   const { page } = await load(location.href);
-  if (page) showMessage(page);
   if (request !== latest || $("a:active, button:active, input:active")) return; // Do not move the target of a click.
   if ($("#unavailable")) return page && !page.getElementById("unavailable") && location.reload();
   update(page);

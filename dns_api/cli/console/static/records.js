@@ -1,5 +1,5 @@
 // Editing in the record table. The form and the plan are ordinary pages, whose `#work` part is shown below the row.
-import { readDraft, writeDraft } from "./drafts.js";
+import { markInput, readDraft, willRestore, writeDraft } from "./drafts.js";
 import { $, $$, MESSAGE, discardRefreshes, element, load, refresh, showMessage, update } from "./page.js";
 import { isBusy, startProgress } from "./progress.js";
 import { enhanceRecordForm } from "./record_form.js";
@@ -7,8 +7,9 @@ import { deselect, readSelection } from "./selection.js";
 
 const SEARCH_DELAY_MS = 150;
 const ZONE = $("#search").getAttribute("action");
-const STORED = `editor ${ZONE}`;
-/** `open` has the URL of the form that is shown, and the ID of its row. `drafts` has the unsaved input by that URL. */
+// A new session has another root, and the same user gets their input back in it.
+const STORED = `editor ${document.body.dataset.user} ${ZONE.slice(document.body.dataset.root.length)}`;
+/** `open` has the query of the form that is shown, and the ID of its row. `drafts` has the unsaved input by that query. */
 const state = JSON.parse(sessionStorage[STORED] ?? '{"drafts": {}}');
 const store = () => (sessionStorage[STORED] = JSON.stringify(state));
 /** The row or button that the editor belongs to, and the selected keys that its plan is about. */
@@ -24,6 +25,12 @@ function close() {
   $("#editor")?.remove();
   delete state.open;
   store();
+}
+
+const reopen = () => open(`${ZONE}/record${state.open.query}`, state.open.row);
+
+function discardDraft() {
+  if (state.open) delete state.drafts[state.open.query];
 }
 
 function show(work) {
@@ -55,18 +62,15 @@ function showFailure(page) {
 function restoreDraft(form, draft) {
   if (!form || !draft || !writeDraft(form, draft)) return;
   const discard = element("button", { type: "button", class: "link" }, "Discard it");
-  discard.addEventListener("click", () => {
-    delete state.drafts[state.open.url];
-    open(state.open.url, rowId);
-  });
-  $("h2", form).after(element("p", { class: "muted field" }, "This is your unsaved input. ", discard));
+  discard.addEventListener("click", () => (discardDraft(), reopen()));
+  $("h2", form).after(element("p", { class: "muted field" }, "The marked fields have your unsaved input. ", discard));
 }
 
 let latest = 0;
 async function open(address, row) {
   const [url, request] = [new URL(address, location), ++latest];
   url.searchParams.delete("view");
-  const name = url.href;
+  const query = url.search;
   url.searchParams.set("view", currentView());
   $("#table").ariaBusy = "true";
   const { page, isRedirected } = await load(url);
@@ -77,15 +81,15 @@ async function open(address, row) {
   const work = page?.getElementById("work");
   if (isRedirected) return showMessage(page);
   if (!work) return showFailure(page);
-  if ($(".record-form", work)) state.open = { url: name, row };
+  if ($(".record-form", work)) state.open = { query, row };
   show(work);
-  restoreDraft($(".record-form", work), state.drafts[name]);
+  restoreDraft($(".record-form", work), state.drafts[query]);
   store();
 }
 
 /** The server has answered with a redirect to the table or, for "Save and add another", to an empty form. */
 async function finish(page, url, body) {
-  if (state.open) delete state.drafts[state.open.url];
+  discardDraft();
   close();
   if (body.has("selected") || body.has("delete")) deselect(rowId && !body.has("delete") ? [] : planned);
   const table = new URL(`${ZONE}?${currentView()}`, location);
@@ -94,7 +98,7 @@ async function finish(page, url, body) {
   showMessage(page);
   const next = page.getElementById("work");
   if (next) {
-    state.open = { url: new URL(`${ZONE}/record`, location).href, row: "" };
+    state.open = { query: "", row: "" };
     show(next);
     return refresh();
   }
@@ -110,6 +114,7 @@ let selectionEdits = 0;
 
 async function submit(form, button) {
   const editsBefore = selectionEdits;
+  const isRestored = willRestore(form, button);
   const stop = startProgress(form, button);
   const body = new URLSearchParams(new FormData(form, button));
   body.set("view", currentView());
@@ -124,6 +129,7 @@ async function submit(form, button) {
   }
   const { page, url, isRedirected } = await load(form.getAttribute("action"), body);
   stop();
+  $(MESSAGE)?.remove(); // Its Undo would seem to be about this request.
   if (isRedirected) return finish(page, url, body);
   if (form.id === "selection" && editsBefore !== selectionEdits) return submit(form, button);
   const error = page?.getElementById("selection-error");
@@ -136,6 +142,7 @@ async function submit(form, button) {
   if (work) show(work);
   else if (error) showFailure(element("div", {}, element("div", { class: "dialog" }, element("p", { class: "notice" }, error.textContent))));
   else showFailure(page);
+  if (isRestored && work) $$(".record-form", work).forEach(markInput);
 }
 
 function leave() {
@@ -144,6 +151,7 @@ function leave() {
 }
 
 function cancel() {
+  discardDraft();
   leave();
   const again = $$("a, button").find((each) => each.ariaLabel && each.ariaLabel === opener?.ariaLabel);
   (again ?? opener)?.focus();
@@ -175,7 +183,7 @@ for (const type of ["input", "change"]) {
   document.addEventListener(type, ({ target }) => {
     const form = target.closest(".record-form");
     if (!form || !state.open) return;
-    state.drafts[state.open.url] = readDraft(form);
+    state.drafts[state.open.query] = readDraft(form);
     store();
   });
 }
@@ -210,4 +218,4 @@ function addDismissButton() {
 document.addEventListener("message-shown", addDismissButton);
 addDismissButton();
 
-if (state.open && state.drafts[state.open.url]) open(state.open.url, state.open.row);
+if (state.open && state.drafts[state.open.query]) reopen();

@@ -213,7 +213,7 @@ async def test_alias_is_one_row_and_an_unclear_target_is_a_question(user: User, 
 
 @on_each_screen
 @for_each_writer
-async def test_typed_input_survives_back_cancel_and_an_outage(user: User) -> None:
+async def test_typed_input_survives_back_and_an_outage(user: User) -> None:
     page, table = user.page, user.page.url
     await user.click("Add record")
     await user.fill(name="mail", type="MX")
@@ -223,7 +223,7 @@ async def test_typed_input_survives_back_cancel_and_an_outage(user: User) -> Non
     await user.resolves("mail", kind="MX")
     await page.go_back()
     await expect(page.get_by_label("Mail server")).to_have_value("mx.example.net")
-    await user.click("Save", "Cancel", "Add record")
+    await user.click("Save", "Back")
     await expect(page.get_by_label("Mail server")).to_have_value("mx.example.net")
     await user.click("History")
     await page.go_back()
@@ -318,7 +318,7 @@ async def test_unsaved_input_does_not_hide_a_later_change_of_another_field(user:
     await load(user, cli, "nas 60 A 192.0.2.1\n")
     await user.click("Edit nas A")
     await user.fill(comment="In the cellar", ttl="120")
-    await user.click("Cancel")
+    await user.click("Add record")
     await run(cli, "record", "set", f"nas.{user.domain}", "A", "192.0.2.2", "--ttl", "180")
     await user.click("Edit nas A")
     await expect(user.page.locator("#comment")).to_have_value("In the cellar")
