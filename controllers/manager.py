@@ -395,7 +395,7 @@ class Manager:
     def _build_auditor(self) -> Auditor:
         core = self._core
         members = partial(core.record_sets.keys_by_index, ZONE_INDEX)
-        return Auditor(core.zones, core.record_sets, members, self._recorder, self._config.audit)
+        return Auditor(self._client, core.zones, core.record_sets, members, self._recorder, self._config.audit)
 
     async def _report_read_errors(self, reconciler: CoreReconciler) -> None:
         while True:

@@ -103,6 +103,21 @@ class RecordSetZoneStatus(Model):
 InternedZoneStatus = Annotated[RecordSetZoneStatus, INTERNED]
 
 
+class ReportedFinding(Model):
+    """A reason why published records do not work."""
+
+    cause: Annotated[str, Field(description="Kind of problem, such as TargetMissing.")]
+    message: Annotated[str, Field(description="What is wrong.")]
+    fix: Annotated[str, Field(description="How to repair it.")]
+
+
+class AuditStatus(Model):
+    """The findings of the manager's audit, for users who cannot read all the records that it has checked."""
+
+    observed_generation: ObservedGeneration = None
+    findings: Annotated[tuple[ReportedFinding, ...], Field(description="The findings, including dismissed ones.")] = ()
+
+
 class RecordSetStatus(CompactModel):
     """The observed state of a RecordSet."""
 
@@ -114,6 +129,9 @@ class RecordSetStatus(CompactModel):
     ] = None
     conditions: Conditions = ()
     cause: ProgrammedCause = None
+    audit: Annotated[
+        AuditStatus | None, Field(description="Why the records do not work. Absent if the audit has found nothing.")
+    ] = None
 
 
 RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]

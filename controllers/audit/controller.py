@@ -1,4 +1,4 @@
-"""The continuous audit, which reports findings as Events and as a metric.
+"""The continuous audit, which reports findings in `status.audit` of the RecordSet, as Events and as a metric.
 
 It remembers which names each check has read. An edit therefore repeats only the checks that depend on it.
 """
@@ -9,6 +9,7 @@ import sys
 from bisect import bisect_left, insort
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
@@ -16,7 +17,7 @@ from typing import Final
 
 from controllers.api.condition import ConditionStatus, ConditionType, find_condition
 from controllers.api.group import RECORD_SETS
-from controllers.api.record_set import RecordSet, is_active
+from controllers.api.record_set import AuditStatus, RecordSet, ReportedFinding, is_active
 from controllers.api.zone import Zone
 from controllers.audit.findings import AuditFinding, CheckResult, Directory, Impact, Lookup
 from controllers.audit.records import is_audited, read_record_set, read_zone
@@ -28,6 +29,8 @@ from controllers.runtime.recorder import EventRecorder, EventType
 from lib.base import system
 from lib.base.fairness import FairScheduler, TimeSlice
 from lib.base.ratelimit import TokenBucket, map_concurrently
+from lib.kube.client import Client
+from lib.kube.errors import NotFound
 from lib.kube.informer import Change, Informer
 from lib.kube.objects import ObjectKey, ObjectReference
 from lib.zonemodel.chain import ChainEnd
@@ -39,6 +42,8 @@ HOUR_S: Final = 3600.0
 EVENTS_PER_HOUR: Final = 20
 """The budget of each namespace. The findings beyond it are only counted."""
 _BATCH_DELAY_S: Final = 1.0
+_WRITES_PER_BATCH: Final = 50
+"""Limits the status writes of a namespace, because the deletion of one target can break thousands of records."""
 
 
 class Dependents:
@@ -97,6 +102,8 @@ class _Tenant:
     changed: dict[ObjectKey, None] = field(default_factory=dict)
     stale: dict[ObjectKey, None] = field(default_factory=dict)
     unreported: dict[ObjectKey, None] = field(default_factory=dict)
+    unwritten: dict[ObjectKey, AuditStatus | None] = field(default_factory=dict)
+    """The value that `status.audit` should have, for the RecordSets that have another."""
     outside: OrderedDict[Lookup, _OutsideName] = field(default_factory=OrderedDict)
     """Ordered by the time at which they are due."""
     counts: Counter[str] = field(default_factory=Counter)
@@ -107,12 +114,14 @@ class Auditor:
 
     def __init__(
         self,
+        client: Client,
         zones: Informer[Zone],
         record_sets: Informer[RecordSet],
         record_sets_of: Callable[[ObjectKey], Iterable[ObjectKey]],
         recorder: EventRecorder,
         config: AuditConfig,
     ) -> None:
+        self._api = client
         self._record_sets, self._record_sets_of = record_sets, record_sets_of
         self._recorder, self._config, self._client = recorder, config, build_client()
         self._directory, self._dependents = Directory(), Dependents()
@@ -147,8 +156,8 @@ class Auditor:
         return [ObjectKey(each, "") for each in namespaces]
 
     def _on_record_set(self, change: Change[RecordSet]) -> list[ObjectKey]:
-        # Of a RecordSet's status, the audit reads only whether it is accepted.
-        if change.is_status_only and not has_changed(change, _acceptance):
+        # The core controller replaces the whole status, so it can bring back findings from its cache.
+        if change.is_status_only and not has_changed(change, lambda claim: (_acceptance(claim), claim.status.audit)):
             return []
         return self._note_changed([change.key])
 
@@ -176,6 +185,9 @@ class Auditor:
             async with self._scheduler.turn(key.namespace, key):
                 await self._work_for_one_slice(tenant)
         delays_s = [self._report(key.namespace, tenant), await self._look_up(tenant)]
+        await self._write_statuses(tenant)
+        if tenant.unwritten:
+            delays_s.append(_BATCH_DELAY_S)
         if tenant.stale:
             self.controller.enqueue(key)
         due_s = [each for each in delays_s if each is not None]
@@ -217,6 +229,11 @@ class Auditor:
         is_accepted = claim is not None and _acceptance(claim) is ConditionStatus.TRUE
         result = self._directory.check(key, self._find_answer) if is_accepted else CheckResult()
         self._dependents.track(key, result.names)
+        tenant.unwritten.pop(key, None)
+        if claim is not None and not claim.deleting:
+            status = self._build_status(claim) if result.findings else None
+            if status != claim.status.audit:
+                tenant.unwritten[key] = status
         if self._config.resolver is not None:
             self._track_lookups(key, set(filter(may_look_up, result.lookups)), tenant)
 
@@ -232,6 +249,20 @@ class Auditor:
             tenant.unreported[key] = None
         else:
             tenant.unreported.pop(key, None)
+
+    def _build_status(self, claim: RecordSet) -> AuditStatus:
+        """A token for one zone can read the status, so the findings name no other record and no other Zone."""
+        problems = self._directory.check_discreetly(claim.key, self._find_answer)
+        findings = tuple(ReportedFinding(cause=each.cause, message=each.message, fix=each.advice) for each in problems)
+        return AuditStatus(observed_generation=claim.meta.generation, findings=findings)
+
+    async def _write_statuses(self, tenant: _Tenant) -> None:
+        """Write some of the statuses. If a RecordSet has changed meanwhile, the event of the write repeats its check."""
+        for key, status in list(islice(tenant.unwritten.items(), _WRITES_PER_BATCH)):
+            patch = {"status": {"audit": status.dump() if status is not None else None}}
+            with suppress(NotFound):
+                await self._api.patch_merge(RECORD_SETS, patch, **key._asdict(), subresource="status")
+            del tenant.unwritten[key]
 
     def _report(self, namespace: str, tenant: _Tenant) -> float | None:
         """Report the findings that have lasted, and return the seconds until the next one has."""

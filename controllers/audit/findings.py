@@ -42,12 +42,16 @@ class AuditedRecord(CheckedRecord):
         rdatas: The wire format of `values`, for the types whose text form does not determine it.
         dismissed: The causes that are not reported.
         managed_by: What would undo a record command, if anything.
+        is_partial: Whether the user knows the record from a ZoneUnit, and cannot read or change its RecordSet.
+        reported: What the manager has found. It counts if a user's own check meets names that it cannot look up.
     """
 
     owner: ObjectKey
     rdatas: tuple[bytes, ...] = ()
     dismissed: frozenset[str] = frozenset()
     managed_by: str = ""
+    is_partial: bool = False
+    reported: tuple[Problem, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +62,7 @@ class AuditedZone:
         view: Equal for the zones of one provider that the same clients see. It is the zone's `Servers`, if known.
         is_hosted: Whether the zones of the view are all that its name servers have.
         is_complete: Whether the zone has no other records than the audited ones and the addresses of `name_servers`.
+        is_restricted: Whether the zone may have RecordSets that the user is not allowed to read.
         are_children_known: Whether all Zones below it are audited too.
         is_deleted: Whether the change that is being previewed deletes the zone.
         included: The Zone whose records it also publishes.
@@ -72,6 +77,7 @@ class AuditedZone:
     view: Hashable = ""
     is_hosted: bool = True
     is_complete: bool = True
+    is_restricted: bool = False
     are_children_known: bool = True
     is_deleted: bool = False
     included: ObjectKey | None = None
@@ -122,11 +128,18 @@ class Impact(NamedTuple):
 
 @dataclass(slots=True)
 class CheckResult:
-    """The findings for one RecordSet, including dismissed ones, and the names and lookups that they depend on."""
+    """The findings for one RecordSet, including dismissed ones, and the names and lookups that they depend on.
+
+    Attributes:
+        is_conclusive: False if the check has needed a name or a child zone about which it knows nothing.
+        restricted: Those of these names that are in a zone which the user can read only in part.
+    """
 
     findings: list[AuditFinding] = field(default_factory=list)
     names: set[str] = field(default_factory=set)
     lookups: set[Lookup] = field(default_factory=set)
+    is_conclusive: bool = True
+    restricted: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)
@@ -218,7 +231,18 @@ class Directory:
         for problem in check_record(record, scope, () if guesses else (Cause.LIKELY_TYPO,)):
             fix, command = _advise(_Edit(home.zone.key, record, problem.remove, problem.add), problem, scope)
             result.findings.append(AuditFinding(home.zone.key, record, replace(problem, fix=fix), command))
+        if not result.is_conclusive and not across_tenants:
+            causes = {each.problem.cause for each in result.findings}
+            others = (each for each in record.reported if each.cause not in causes)
+            result.findings += (AuditFinding(home.zone.key, record, each) for each in others)
         return result
+
+    def check_discreetly(self, key: ObjectKey, answers: Answers) -> list[Problem]:
+        """Return the problems of a RecordSet in the directory, worded for someone who can read no other object."""
+        home = self._homes[key]
+        scope = _TenantScope(self, home.zone, key.namespace, answers, CheckResult(), across_tenants=False)
+        scope.names_other_records = scope.names_other_zones = False
+        return check_record(home.records[key], scope, (Cause.LIKELY_TYPO,))
 
 
 def _impacts(name: str, subtree: str | None) -> list[Impact]:
@@ -227,6 +251,8 @@ def _impacts(name: str, subtree: str | None) -> list[Impact]:
 
 class _TenantScope(Scope):
     """The record's zone, the zones of its own namespace in the same view, and the resolver's answers for it."""
+
+    names_other_zones = True
 
     def __init__(
         self,
@@ -290,6 +316,15 @@ class _TenantScope(Scope):
         return content
 
     def ask_resolver(self, name: str, record_type: str) -> ChainEnd | None:
+        answer = self._find_outside(name, record_type)
+        if answer is None:
+            self._result.is_conclusive = False
+            zone, _ = self._locate(name)
+            if zone is not None and zone.is_restricted:
+                self._result.restricted += (name,)
+        return answer
+
+    def _find_outside(self, name: str, record_type: str) -> ChainEnd | None:
         if not self._home.uses_resolver or self._visits > MAX_NAMES_PER_RECORD:
             return None
         zone, is_closest = self._locate(name)
@@ -325,11 +360,14 @@ class _TenantScope(Scope):
     def find_child(self, name: str, servers: Collection[str], *, with_keys: bool) -> ChildZone | None:
         # Name servers identify a zone at another provider. They do not identify a view, because views often share them.
         zones = self._zones_in_view(name)
+        if not self._home.are_children_known:
+            self._result.is_conclusive = False
         if not _served_by(zones, servers):  # While a zone moves, two providers have it.
             zones = self._zones_at_other_providers(name, servers) or zones
         child = None
         if len(zones) == 1 and self._is_visible(zone := zones[0]):
-            child = ChildZone(f"Zone {zone.key}", zone.name_servers, zone.key_tags, zone.ds)
+            title = f"Zone {zone.key}" if self.names_other_zones else f"the zone {name}"
+            child = ChildZone(title, zone.name_servers, zone.key_tags, zone.ds)
         elif zones:
             child = ChildZone(f"the zone {name}")
         if not with_keys or (child is not None and child.key_tags is not None):
@@ -367,12 +405,16 @@ def audit(zones: Sequence[AuditedZone], answers: Answers = no_answers) -> list[A
 
 
 def audit_change(
-    before: Sequence[AuditedZone], after: Sequence[AuditedZone], deleted: Collection[ObjectKey] = ()
+    before: Sequence[AuditedZone],
+    after: Sequence[AuditedZone],
+    deleted: Collection[ObjectKey] = (),
+    on_restricted: Callable[[str], object] = lambda _: None,
 ) -> tuple[list[AuditFinding], list[AuditFinding]]:
     """Return the findings for the records that a change writes, and the new findings for the others.
 
     The zones in `deleted` are in `after`, without records. The second list is for the author of the change, who has
-    read all these zones, so it crosses namespaces.
+    read all these zones, so it crosses namespaces. `on_restricted` gets each target of a written record that could not
+    be checked, because the author may not read all of its zone.
     """
     old = {record.owner: record for zone in before for record in zone.records}
     kept = {record.owner: record for zone in after for record in zone.records}
@@ -380,7 +422,10 @@ def audit_change(
     written, broken = list[AuditFinding](), list[AuditFinding]()
     for key, record in kept.items():
         if old.get(key) != record:
-            written += directory.check(key, guesses=True).findings
+            result = directory.check(key, guesses=True)
+            written += result.findings
+            for name in result.restricted:
+                on_restricted(name)
         else:
             broken += directory.check(key, across_tenants=True).findings
     if broken:

@@ -474,6 +474,34 @@ spec:
                 - TrackingBlocked
                 - Shared
                 - OtherOwner
+              audit:
+                type: object
+                description: Why the records do not work. Absent if the audit has found nothing.
+                properties:
+                  observedGeneration:
+                    type: integer
+                    description: Generation that this status is based on.
+                    minimum: 0
+                  findings:
+                    type: array
+                    description: The findings, including dismissed ones.
+                    items:
+                      type: object
+                      description: A reason why published records do not work.
+                      required:
+                      - cause
+                      - message
+                      - fix
+                      properties:
+                        cause:
+                          type: string
+                          description: Kind of problem, such as TargetMissing.
+                        message:
+                          type: string
+                          description: What is wrong.
+                        fix:
+                          type: string
+                          description: How to repair it.
             default:
               observedGeneration: 0
             x-kubernetes-map-type: atomic

@@ -39,7 +39,14 @@ from controllers.api.condition import (
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.proxy import PROXY, is_proxied, is_unproxied_tunnel, read_proxy_decision
-from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active, proxy_decision_of
+from controllers.api.record_set import (
+    AuditStatus,
+    RecordSet,
+    RecordSetStatus,
+    RecordSetZoneStatus,
+    is_active,
+    proxy_decision_of,
+)
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.ttl import read_ttl_adjustment
@@ -117,6 +124,7 @@ def project_record_set(
         is_on_its_way=_is_on_its_way(claim, accepted_condition, programmed),
         is_blocked=is_blocked(acceptance),
         zone=zone_key,
+        audit=claim.status.audit,  # The audit controller writes it.
         now=now,
     )
     return statuses.get(facts) if statuses is not None else _build_status(facts)
@@ -137,6 +145,7 @@ class _StatusFacts(NamedTuple):
     is_on_its_way: bool
     is_blocked: bool
     zone: ObjectKey
+    audit: AuditStatus | None
     now: str
 
 
@@ -171,6 +180,7 @@ def _build_status(facts: _StatusFacts) -> ProjectedStatus:
         ttl=facts.ttl_s,
         conditions=with_health(conditions, facts.generation, before),
         cause=facts.cause,
+        audit=facts.audit,
     )
     # A provisional status is written only after a delay. Do not delay a status that removes the Programmed condition,
     # because the stored condition is no longer true.

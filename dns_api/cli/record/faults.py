@@ -1,4 +1,4 @@
-"""The lines below a list that explain its Broken, Hidden and Degraded rows."""
+"""The lines below a list that explain its Broken, Hidden, Unhealthy and Degraded rows."""
 
 from __future__ import annotations
 

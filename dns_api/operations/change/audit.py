@@ -6,7 +6,7 @@ they are and as they would be. Only the second run finds that `www` leads nowher
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -26,13 +26,14 @@ from dns_api.operations.diagnose.audit import (
     read_audited_zones,
     read_audited_zones_as_tenant,
 )
-from dns_api.operations.diagnose.references import Neighborhood
+from dns_api.operations.diagnose.references import Neighborhood, find_targets
 from dns_api.operations.read.glue import header_of
 from dns_api.operations.read.manifests import in_list_order, without
 from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import named
 from dns_api.operations.read.store import StoredRecordSet
+from lib.base.text import format_list
 from lib.kube.errors import Forbidden, KubeError
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.name import Fqdn, is_at_or_below
@@ -49,6 +50,7 @@ async def find_change_warnings(
     after_admission: bool = False,
     is_declared: bool = False,
     expected_domains: Collection[str] = (),
+    on_unchecked: Callable[[str], object] = lambda _: None,
 ) -> list[str]:
     """Return warnings about the records that a change writes, and about other records that the change would break.
 
@@ -61,7 +63,9 @@ async def find_change_warnings(
         is_declared: The user edits manifests. For an applied RecordSet, the advice is then to edit the manifest,
             because the next apply would undo a `dns-api record` command.
         expected_domains: The zones that the command is going to create too. Their names are unknown, and not missing.
+        on_unchecked: Gets a sentence if a part of the audit could not run, so that silence always means that it passed.
     """
+    restricted: list[str] = []
     changes = [each for each in changes if _is_relevant(each)]
     if not changes and not written_zones and not deleted_zones:
         return []
@@ -73,16 +77,32 @@ async def find_change_warnings(
             listed = select_related(zones, listed, written)
         zones_after |= _assume_children(zones_after.values(), expected_domains)
         own, others = await reader.compute(
-            lambda: compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
+            lambda: compare_change(
+                zones,
+                listed,
+                written,
+                deleted_zones,
+                zones_after,
+                is_declared=is_declared,
+                on_restricted=restricted.append,
+            )
         )
         if after_admission:
             own = [each for each in own if not _is_found_by_admission(each, zones_after[each.zone].domain)]
     # Skip the audit. If the API server is down, the write reports that. If the user may not read the related objects,
     # the write must still be possible.
     except KubeError:
+        if deleted_zones or any(each.removes_records or find_targets(each.record.manifest) for each in changes):
+            on_unchecked("could not read the related records, so it is not checked whether this change breaks a name")
         return []
     except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
         return [describe_failure(error)]
+    if restricted:
+        names = format_list(sorted(set(restricted)), MAX_WARNINGS)
+        on_unchecked(
+            f"cannot check {names}, because you can read only a part of the zone; "
+            "if a target is missing, the record is listed as Broken soon after it is saved"
+        )
     return _format_warnings(own, others)
 
 
@@ -155,6 +175,7 @@ def compare_change(
     zones_after: Mapping[ObjectKey, AuditedZone] | None = None,
     *,
     is_declared: bool = False,
+    on_restricted: Callable[[str], object] = lambda _: None,
 ) -> tuple[list[AuditFinding], list[AuditFinding]]:
     """Audit the records before and after a change, and return two lists of findings.
 
@@ -181,7 +202,7 @@ def compare_change(
 
     old = [replace(zone, records=before[key]) for key, zone in zones.items()]
     new = [replace(zone, records=after[key]) for key, zone in zones_after.items()]
-    return audit_change(old, new, deleted_zones)
+    return audit_change(old, new, deleted_zones, on_restricted)
 
 
 def _read_declared_record(stored: StoredRecordSet, zones: Mapping[ObjectKey, AuditedZone]) -> AuditedRecord | None:

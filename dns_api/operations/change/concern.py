@@ -31,7 +31,7 @@ class Concern:
 
     If the concern is that a controller would reject a RecordSet, `rejected` is the key of that RecordSet. Likewise,
     `hidden` is the key of a RecordSet that will not be served. `is_about_review` marks a warning that says
-    nothing against the change, but only that the manager's answer could not be predicted.
+    nothing against the change, but only that a check could not run.
     """
 
     text: str

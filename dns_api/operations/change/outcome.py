@@ -230,7 +230,11 @@ async def _select_saved(client: Client, edits: Sequence[RecordEdit]) -> list[Rec
     records = [each.change.record for each in edits]
     reader = Reader(client, records[0].key.namespace)
     reader.other_namespaces = tuple(sorted({each.key.namespace for each in records}))
-    listed = await reader.list_record_sets(list({each.zone.key for each in edits}))
+    return find_saved(edits, await reader.list_record_sets(list({each.zone.key for each in edits})))
+
+
+def find_saved(edits: Sequence[RecordEdit], listed: Sequence[Manifest]) -> list[RecordEdit]:
+    """Return the edits that the `listed` RecordSets of their zones show, each with its current status."""
     stored = {ObjectKey.parse(each): each for each in listed if not each["metadata"].get("deletionTimestamp")}
     return [found for each in edits if (found := _as_stored(each, stored))]
 

@@ -102,6 +102,11 @@ class Step(ABC):
         return False
 
     @property
+    def takes_days(self) -> bool:
+        """Whether the change goes on long after the Zone is live again, as a key rollover does."""
+        return False
+
+    @property
     def is_undoable(self) -> bool:
         """Whether the history of a zone can take back what the step does to that zone."""
         return False

@@ -14,7 +14,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError
-from lib.base.text import format_list
+from lib.base.text import format_list, pluralize
 from lib.kube.errors import ConfigError, KubeError, ResourceNotServed, RetryableError, Unauthorized
 from lib.kube.journal import Journal, Method, Target
 
@@ -153,11 +153,18 @@ class Result:
             return "that has not taken effect yet" if self.error else "the change is pending"
         if self.status is not Status.LIVE or not self.affects_answers:
             return ""
-        if self.records and all(each.is_disabled for each in self.records):
-            subject = "it is" if len(self.records) == 1 else "they are"
-            was_served = any(each.was_served for each in self.records)
+        # A rename or a change of type also deletes a record set, which says nothing about what is served now.
+        kept = [each for each in self.records if each.change.new is not None]
+        disabled = [each for each in kept if each.is_disabled]
+        subject = "it is" if len(disabled) == 1 else "they are"
+        if disabled and len(disabled) == len(kept):
+            was_served = any(each.was_served for each in disabled)
             return f"{subject} no longer served" if was_served else f"{subject} disabled and not served"
-        return "that is not the whole change" if self.leftovers else "the change is live"
+        if self.leftovers:
+            return "that is not the whole change"
+        if disabled:
+            return f"the change is live, except for {pluralize(len(disabled), 'disabled record set')}"
+        return "the change is live"
 
     @property
     def message(self) -> str:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
-from controllers.api.group import DISMISS_ANNOTATION, RECORD_SETS, ZONES
+from controllers.api.group import DISMISS_ANNOTATION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, Lookup, audit
 from controllers.audit.records import is_audited, parse_dismissed, read_manifest, read_zone
@@ -17,14 +17,15 @@ from dns_api.operations.input.values import InputError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.ordering import name_order
 from dns_api.operations.read.objects import StoredZone, parse_each
-from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.reader import Reader, is_partial
 from dns_api.operations.read.scan import scan
 from dns_api.operations.read.store import StoredRecordSet, find_owner
+from lib.base.field import Field
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey
-from lib.zonemodel.audit import Cause
+from lib.zonemodel.audit import Cause, Problem
 from lib.zonemodel.chain import ChainEnd
 
 if TYPE_CHECKING:
@@ -61,16 +62,21 @@ async def list_findings(reader: Reader) -> list[AuditFinding]:
 
 async def read_all_zones(reader: Reader) -> list[AuditedZone]:
     """Read the user's Zones with their records, one page at a time."""
+    records: RecordsByZone = {}
+
+    def add(stored: StoredRecordSet) -> None:
+        if (record := read_audited_record(stored, zones)) is not None:
+            records.setdefault(stored.zone_key, []).append(record)
+
     if await _can_list_everything(reader):
         zones = read_audited_zones(parse_each(StoredZone.parse, [dict(each) async for each in scan(reader, ZONES)]))
+        async for obj in scan(reader, RECORD_SETS):
+            add(StoredRecordSet(obj))
     else:
         zones = await read_audited_zones_as_tenant(reader, await reader.list_zones())
-    records: RecordsByZone = {key: [] for key in zones}
-    async for obj in scan(reader, RECORD_SETS):
-        stored = StoredRecordSet(obj)
-        if (record := read_audited_record(stored, zones)) is not None:
-            records[stored.zone_key].append(record)
-    return [replace(zone, records=records[key]) for key, zone in zones.items()]
+        for obj in await reader.list_record_sets(list(zones)):
+            add(StoredRecordSet(obj))
+    return [replace(zone, records=records.get(key, [])) for key, zone in zones.items()]
 
 
 async def read_empty_zones(reader: Reader, zones: Sequence[StoredZone]) -> dict[ObjectKey, AuditedZone]:
@@ -135,7 +141,7 @@ def read_audited_zones(listed: Iterable[StoredZone]) -> dict[ObjectKey, AuditedZ
     for zone in listed:
         key = zone.key
         if not zone.is_readable:  # Its view is unknown, so it has one of its own.
-            known = AuditedZone(key, zone.domain, view=f"of {key}")
+            known = AuditedZone(key, zone.domain, view=f"of {key}", is_restricted=True)
             zones[key] = replace(known, is_hosted=False, is_complete=False, uses_resolver=False)
         elif is_audited(zone):
             zones[key] = read_zone(zone)
@@ -143,14 +149,33 @@ def read_audited_zones(listed: Iterable[StoredZone]) -> dict[ObjectKey, AuditedZ
 
 
 async def read_audited_zones_as_tenant(reader: Reader, listed: Sequence[StoredZone]) -> dict[ObjectKey, AuditedZone]:
-    """Read Zones for a user who can perhaps read only the RecordSets of their own namespace."""
+    """Read Zones for a user who can perhaps read only the RecordSets of their own namespace.
+
+    Suppose that a Zone of `platform` has a grant for `shop`. A user of `platform` cannot list the RecordSets of `shop`,
+    but `Reader.list_record_sets` finds their records in the ZoneUnits. With access to those, the zone is complete.
+    """
     shared = {each.key for each in listed if each.spec.allowed_record_sets}
     has_distant_records = await _are_source_records_elsewhere(reader)
+    own, has_units = {reader.namespace, *reader.other_namespaces}, dict[str, bool]()
     zones = read_audited_zones(listed)
     for key, zone in zones.items():
-        is_readable = key.namespace == reader.namespace and key not in shared and not has_distant_records
-        zones[key] = replace(zone, is_complete=zone.is_complete and is_readable, are_children_known=False)
+        is_readable = key.namespace in own and not zone.is_restricted
+        if is_readable and (key in shared or has_distant_records):
+            if key.namespace not in has_units:
+                has_units[key.namespace] = await _can_list_units(reader, key.namespace)
+            is_readable = has_units[key.namespace]
+        zones[key] = replace(
+            zone, is_complete=zone.is_complete and is_readable, is_restricted=not is_readable, are_children_known=False
+        )
     return zones
+
+
+async def _can_list_units(reader: Reader, namespace: str) -> bool:
+    with suppress(Forbidden):
+        # A ZoneUnit can have megabytes, so ask for a name that none can have.
+        await reader.client.list(ZONE_UNITS, namespace=namespace, field_selector="metadata.name=-")
+        return True
+    return False
 
 
 async def _are_source_records_elsewhere(reader: Reader) -> bool:
@@ -173,8 +198,24 @@ def read_audited_record(stored: StoredRecordSet, zones: Mapping[ObjectKey, Audit
     if owner and not owner.is_source and DYNAMIC_LABEL in stored.meta.labels:
         owner = None  # The key may have been revoked. If not, the review of the fix warns that it can undo the change.
     with suppress(ValueError, KeyError):  # It has bypassed admission.
-        return read_manifest(obj, zone.domain, owner.name if owner else "")
+        record = read_manifest(obj, zone.domain, owner.name if owner else "")
+        if is_partial(obj):
+            return replace(record, is_partial=True)
+        return replace(record, reported=_read_reported(obj)) if "audit" in (obj.get("status") or ()) else record
     return None
+
+
+def _read_reported(obj: Mapping[str, Any]) -> tuple[Problem, ...]:
+    """Return what the manager's audit has found in the current generation of a RecordSet."""
+    status = Field("", obj).at("status.audit")
+    if status.child("observedGeneration").value != obj["metadata"].get("generation"):
+        return ()
+    problems = []
+    for finding in status.child("findings").items():
+        cause, message, fix = (finding.child(name).text or "" for name in ("cause", "message", "fix"))
+        if cause in Cause:
+            problems.append(Problem(Cause(cause), message, fix))
+    return tuple(problems)
 
 
 def parse_causes(texts: Iterable[str]) -> frozenset[str]:

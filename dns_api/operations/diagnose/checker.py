@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from controllers.api.condition import AdvisoryType
+from controllers.api.condition import AdvisoryType, Reason
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, CheckResult, Directory, Impact
 from dns_api.operations.diagnose.audit import read_audited_record
 from dns_api.operations.diagnose.hidden import Barrier, find_barriers
@@ -24,13 +24,16 @@ class Faults:
     """The faults by RecordSet.
 
     Attributes:
-        suspects: The checked records that have one of these faults, or a warning from a controller.
+        suspects: The checked records that have one of these faults, a warning from a controller, or a health check
+            that does not pass.
+        behind_unhealthy: For each CNAME or alias that leads to a name whose servers are all down, that name.
         domains: The domains of the zones that can change or explain the faults.
         names: The names that the checks have looked up.
     """
 
     broken: Mapping[ObjectKey, AuditFinding]
     hidden: Mapping[ObjectKey, Barrier]
+    behind_unhealthy: Mapping[ObjectKey, str]
     suspects: Sequence[Record]
     domains: frozenset[str]
     names: frozenset[str]
@@ -46,6 +49,7 @@ class Checker:
         self._audited: dict[ObjectKey, dict[ObjectKey, AuditedRecord]] = {key: {} for key in zones}
         self._checked: dict[ObjectKey, Record] = {}
         self._warned: set[ObjectKey] = set()
+        self._unhealthy: dict[ObjectKey, Record] = {}
         self._results: dict[ObjectKey, CheckResult] = {}
         """Only those with a finding or a looked-up name, which most records do not have."""
 
@@ -63,7 +67,7 @@ class Checker:
         return self._summarize()
 
     def _remove(self, record: Record) -> list[Impact]:
-        for by_key in (self._checked, self._results, self._audited.get(record.zone_key, {})):
+        for by_key in (self._checked, self._results, self._unhealthy, self._audited.get(record.zone_key, {})):
             by_key.pop(record.key, None)
         self._warned.discard(record.key)
         return self._index.remove(record.key)
@@ -71,10 +75,12 @@ class Checker:
     def _add(self, record: Record) -> list[Impact]:
         if record.zone_key in self.listed:
             self._checked[record.key] = record
-            if record.conditions.find(AdvisoryType.WARNING):
+            if record.conditions.find(AdvisoryType.WARNING) or record.health_reason:
                 self._warned.add(record.key)
         if (audited := read_audited_record(record, self.zones)) is None:
             return []
+        if record.health_reason == Reason.ALL_UNHEALTHY:
+            self._unhealthy[record.key] = record
         self._audited[record.zone_key][record.key] = audited
         return self._index.put(record.zone_key, audited)
 
@@ -89,6 +95,19 @@ class Checker:
     def _looked_up(self) -> set[str]:
         return {name for each in self._results.values() for name in each.names}
 
+    def _find_behind_unhealthy(self) -> dict[ObjectKey, str]:
+        down = {(self.zones[each.zone_key].view, each.fqdn) for each in self._unhealthy.values()}
+        behind = {}
+        for key, result in self._results.items() if down else ():
+            zone = self._checked[key].zone_key
+            record = self._audited[zone][key]
+            # With several targets, as with routing or MX records, clients may still reach another one.
+            if not (record.alias or record.type == "CNAME") or len(record.targets) > 1:
+                continue
+            if names := [name for name in result.names if (self.zones[zone].view, name) in down]:
+                behind[key] = min(names)
+        return behind
+
     def _summarize(self) -> Faults:
         hidden = find_barriers(
             [replace(each, records=list(self._audited[key].values())) for key, each in self.zones.items()]
@@ -97,8 +116,9 @@ class Checker:
         for key, result in self._results.items():
             if result.findings and (found := next((each for each in result.findings if not each.is_dismissed), None)):
                 broken[key] = found
-        suspects = [self._checked[key] for key in {*hidden, *broken, *self._warned} if key in self._checked]
+        behind = self._find_behind_unhealthy()
+        suspects = [self._checked[key] for key in {*hidden, *broken, *behind, *self._warned} if key in self._checked]
         suspects.sort(key=lambda each: (name_order(each.fqdn), each.type, each.key))
         names = self._looked_up() | {each.name for each in hidden.values()}
         closest = (next(filter(self._index.zones_at, (name, *ancestors(name))), "") for name in names)
-        return Faults(broken, hidden, suspects, frozenset(closest), frozenset(names))
+        return Faults(broken, hidden, behind, suspects, frozenset(closest), frozenset(names))

@@ -1,6 +1,7 @@
 """Which published records do not work. Lists call a record or zone Live only if nothing is found here.
 
-This sends no DNS query, so it knows only what follows from the records that the user can read.
+This sends no DNS query, so it knows only what follows from the records that the user can read, and what the manager
+reports in their status.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from controllers.audit.findings import AuditedZone, AuditFinding, format_command
 from controllers.audit.records import read_manifest
 from dns_api.operations.diagnose.audit import read_empty_zones
 from dns_api.operations.diagnose.checker import Checker, Faults
-from dns_api.operations.diagnose.directory import Directory
+from dns_api.operations.diagnose.directory import Directory, advise, owner_of
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.hidden import HIDDEN, explain_barrier
 from dns_api.operations.read.objects import StoredZone
@@ -26,17 +27,22 @@ from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import with_domain
 from dns_api.operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from dns_api.operations.read.switches import find_disabled_providers
+from lib.base.text import format_list
 from lib.kube.errors import Forbidden
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import MISSING_KEYS_FIELD
 from lib.zonemodel.name import ancestors, with_ancestors
 
 BROKEN: Final = "Broken"
+UNHEALTHY: Final = "Unhealthy"
+UNCHECKED: Final = "Unchecked"
+EVICTED: Final = "Evicted"
 DEGRADED: Final = "Degraded"
 PROVIDER_OFF: Final = "ProviderOff"
 PAUSED: Final = "Paused"
 MAX_ZONE_HOPS: Final = 3
 """How often a chain is followed into zones that are not listed. What lies beyond is unknown."""
+_WITHOUT_RESULT: Final = (Reason.HEALTH_CHECK_DENIED, Reason.HEALTH_UNKNOWN)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,15 +84,21 @@ class Health:
     disabled_providers: Mapping[str, str] = field(default_factory=dict)
     """The explanation for each provider that is off. No controller updates the conditions of such a provider's Zones."""
     pause: LastingPause | None = None
+    evicted: Collection[ObjectKey] = frozenset()
+    """The RecordSets that a readable Zone evicts. Its owner wants that, so only their own teams have a problem."""
 
     def fault_of(self, record: Record) -> Finding | None:
         return self.faults.get(record.zone_key, {}).get(record.key)
 
     def record_status(self, record: Record) -> str:
-        """Return Hidden, Broken, Live for an equal request, or else what the RecordSet's conditions say."""
-        if (fault := self.fault_of(record)) is None:
-            return ObjectStatus.LIVE.value if record.is_equal_request else record.status_text
-        return HIDDEN if fault.cause == HIDDEN else BROKEN
+        """Return what the RecordSet's conditions say, unless more is known about whether its name works."""
+        if fault := self.fault_of(record):
+            return fault.cause if fault.cause in (HIDDEN, UNHEALTHY) else BROKEN
+        if record.key in self.evicted:
+            return EVICTED
+        if record.status is ObjectStatus.LIVE and record.health_reason in _WITHOUT_RESULT:
+            return UNCHECKED
+        return ObjectStatus.LIVE.value if record.is_equal_request else record.status_text
 
     def zone_status(self, zone: StoredZone) -> str:
         """Return Paused, ProviderOff, Degraded for a live Zone with a problem, or what the conditions say."""
@@ -117,7 +129,13 @@ async def read_health(
         result = await survey.check()
     disabled = await find_disabled_providers(reader.client, listed)
     faults = _explain(result, survey.zones, survey.known)
-    return Health(faults, survey.inputs, disabled, await read_pause(reader.client))
+    return Health(faults, survey.inputs, disabled, await read_pause(reader.client), _find_evicted(listed, records))
+
+
+def _find_evicted(zones: Sequence[StoredZone], records: Sequence[Record]) -> set[ObjectKey]:
+    evicting = {each.key: each for each in zones if each.spec.evictions}
+    candidates = (each for each in records if each.zone_key in evicting) if evicting else ()
+    return {each.key for each in candidates if each.is_evicted_by(evicting[each.zone_key])}
 
 
 class _Survey:
@@ -193,12 +211,18 @@ def _explain(
     for record in result.suspects:
         if barrier := result.hidden.get(record.key):
             fault = explain_barrier(record, barrier, zones[record.zone_key], directory)
-        elif hidden := _report_hidden_by_status(record):
+        elif hidden := report_hidden_by_status(record):
             fault = hidden
         elif found := result.broken.get(record.key):
             fault = report_broken(found)
         elif unproxied := _report_unproxied_tunnel(record, zones):
             fault = unproxied
+        elif record.health_reason == Reason.ALL_UNHEALTHY:
+            fault = _report_unhealthy(record)
+        elif down := result.behind_unhealthy.get(record.key):
+            message = f"it leads to {down}, where every value fails its health check"
+            fix = "repair that service, or point the record elsewhere"
+            fault = Finding(Status.PROBLEM, message, owner_of(record), fix, subject=str(record), cause=UNHEALTHY)
         else:
             continue
         if record.status is ObjectStatus.LIVE:  # Any other status already says that the record does not work, and why.
@@ -206,7 +230,7 @@ def _explain(
     return faults
 
 
-def _report_hidden_by_status(record: Record) -> Finding | None:
+def report_hidden_by_status(record: Record) -> Finding | None:
     """Report a record that the core controller knows to be below a delegation that the listed records do not show.
 
     The NS RecordSet can be in a namespace that the user cannot read. That RecordSet can also be rejected, for example
@@ -220,6 +244,15 @@ def _report_hidden_by_status(record: Record) -> Finding | None:
     fix = f"create it in the child zone, which `{command}` names"
     owner = f"RecordSet {record.key}"
     return Finding(Status.PROBLEM, message, owner, fix, check="audit", subject=str(record), cause=HIDDEN)
+
+
+def _report_unhealthy(record: Record) -> Finding:
+    message = ": ".join(filter(None, ("every value fails its health check", format_list(record.health_lines, 4))))
+    command = format_command(
+        "set", record.zone_key, read_manifest(record.manifest, record.domain), "--health-check off"
+    )
+    fix = f"repair the service or, if the check is wrong, {advise(record, f'remove it with `{command}`')}"
+    return Finding(Status.PROBLEM, message, owner_of(record), fix, subject=str(record), cause=UNHEALTHY)
 
 
 def _report_unproxied_tunnel(record: Record, zones: Mapping[ObjectKey, StoredZone]) -> Finding | None:

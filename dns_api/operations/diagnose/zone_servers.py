@@ -425,11 +425,25 @@ class ServerFinder:
         async with self._lock:
             if group not in self._registered:
                 servers: tuple[Server, ...] = ()
-                with suppress(Forbidden):
+                try:
                     servers = await list_ready_servers(self._reader.client, self._system_namespace, group)
+                except Forbidden:
+                    servers = await self._list_local(group)
                 self._registered[group] = servers
                 self.dns_client.own.update(address for each in servers for address in each.addresses)
         return self._registered[group]
+
+    async def _list_local(self, group: str) -> tuple[Server, ...]:
+        """Return the registered servers on loopback for a user of the console who cannot list them.
+
+        A first installation publishes 127.0.0.1, so only the registration has the port at which to ask.
+        """
+        if (client := self._reader.host_client) is None:
+            return ()
+        with suppress(Forbidden):
+            servers = await list_ready_servers(client, self._system_namespace, group)
+            return tuple(each for each in servers if all(ip_address(at.host).is_loopback for at in each.addresses))
+        return ()
 
     async def _list_absent(self, zone: StoredZone) -> list[Target]:
         """Return the servers that have a credential but are not registered."""

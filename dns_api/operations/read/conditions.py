@@ -130,8 +130,11 @@ def format_condition(obj: ReadOnlyManifest, condition: Mapping[str, Any], *, pla
     reason = f" ({condition['reason']})" if condition.get("reason") else ""
     message = f": {condition['message']}" if condition.get("message") else ""
     state = f"{condition['type']} is {condition.get('status')}"
-    if plain and condition["type"] == "Programmed":
-        state, reason = ("live", "") if condition.get("status") == "True" else ("not live", reason)
+    is_met = condition.get("status") == "True"
+    if plain and condition["type"] == "Programmed" and is_met:
+        state, reason = "live", ""
+    elif plain and condition["type"] in ("Accepted", "Programmed") and not is_met:
+        state = "not live"
     text = escape_line(f"{state}{reason}{message}")
     if is_current(obj, condition):
         return text
@@ -183,11 +186,15 @@ def pending_reasons(obj: ReadOnlyManifest, *, plain: bool = False) -> list[str]:
         return [f"terminating: {DeletionGoal().evaluate(obj).message}"]
     if is_waiting_fallback(obj):
         return []
-    reasons = [
-        format_condition(obj, each, plain=plain)
+    unmet = [
+        each
         for each in get_conditions(obj)
         if each["type"] in POSITIVE_CONDITIONS and (each.get("status") != "True" or not is_current(obj, each))
     ]
+    failures = [each for each in unmet if each.get("status") == "False" and is_current(obj, each)]
+    if plain and any(each["type"] == "Accepted" for each in failures):
+        unmet = failures  # The other conditions only wait for the acceptance.
+    reasons = [format_condition(obj, each, plain=plain) for each in unmet]
     if blocked := find_unmentioned_block(obj):
         reasons.append(escape_line(f"a change also needs confirmation: {blocked}"))
     return reasons

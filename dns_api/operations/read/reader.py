@@ -57,6 +57,8 @@ class Reader:
 
     is_remote = False
     """Whether the user may be on another machine, and so is not entitled to everything that this one can reach."""
+    host_client: Client | None = None
+    """For a remote user, the client of the process itself. It is used only to find the name servers on this machine."""
 
     def __init__(self, client: Client, namespace: str) -> None:
         self.client, self.namespace = client, namespace

@@ -12,7 +12,15 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason, is_blocked
-from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation, has_endpoint_label
+from controllers.api.derived import (
+    CHILD_DS,
+    DELEGATION,
+    INCLUDED,
+    Derivation,
+    find_derivation,
+    has_endpoint_label,
+    possible_tenants,
+)
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
@@ -176,6 +184,24 @@ class StoredRecordSet:
         """Whether a safeguard blocks the latest edit or the deletion."""
         accepted = self.conditions.find_current(ConditionType.ACCEPTED)
         return accepted is not None and is_blocked(accepted)
+
+    @property
+    def health_reason(self) -> str:
+        """The reason of the Healthy condition, unless that is True or the RecordSet has no health check."""
+        healthy = self.conditions.find(AdvisoryType.HEALTHY)
+        return healthy.reason if healthy is not None and healthy.status is not ConditionStatus.TRUE else ""
+
+    def is_evicted_by(self, zone: StoredZone) -> bool:
+        """Return whether the Zone is known to evict the RecordSet, and no failure keeps its records published."""
+        if not zone.spec.evictions or self.reason != Reason.NOT_ALLOWED_BY_ZONE:
+            return False
+        programmed = self.conditions.find(ConditionType.PROGRAMMED)
+        if programmed is not None and programmed.is_failure(None):
+            return False
+        with suppress(ValueError):  # It has bypassed admission.
+            tenants = possible_tenants(self.parsed)
+            return any(each.namespace in tenants and each.covers(self.name, self.type) for each in zone.spec.evictions)
+        return False
 
     @property
     def is_rejected(self) -> bool:

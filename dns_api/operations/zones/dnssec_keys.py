@@ -37,6 +37,10 @@ class MarkKeys(Step):
     def follows_later(self) -> bool:
         return True
 
+    @property
+    def takes_days(self) -> bool:
+        return True
+
     def deeds(self) -> Sequence[Deed]:
         return [self.deed]
 

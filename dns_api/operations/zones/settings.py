@@ -184,6 +184,10 @@ class EditClass(Step):
 
     @property
     def follows_later(self) -> bool:
+        return self.takes_days
+
+    @property
+    def takes_days(self) -> bool:
         # Signatures go only after the parent's DS records, which can take days.
         return any(row.name == DNSSEC.label and "off" in row.new for row in self.settings)
 

@@ -19,7 +19,7 @@ import dns.rrset
 import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.audit.controller import EVENTS_PER_HOUR, HOUR_S, SETTLE_S
 from controllers.audit.findings import Answers, AuditFinding, CheckResult, Directory
 from controllers.probe.answer import Question
@@ -272,7 +272,7 @@ async def test_tenant_gets_no_false_alarm_if_its_sources_publish_elsewhere(
         each["metadata"]["namespace"] = "team"
 
     async def list_own(ref: ResourceRef, *, namespace: str, label_selector: str = "", **_: object) -> SimpleNamespace:
-        if namespace != "team":
+        if namespace != "team" or ref is ZONE_UNITS:
             raise Forbidden("denied", code=403)
         stored = {ZONES: [own], RECORD_SETS: [host], ENDPOINT_RECORD_SETS: [{"metadata": {}}]}
         return SimpleNamespace(items=generated if label_selector else stored.get(ref, []))
@@ -331,4 +331,6 @@ def test_outside_names_need_a_resolver_and_have_a_budget(
         assert len(resolver.asked) == limit + 3
         assert (metric("audited"), events(cli.in_namespace("audited"))) == (1, [("TargetMissing", 1)])
         assert (metric("flooded"), len(events(cli.in_namespace("flooded")))) == (limit, EVENTS_PER_HOUR)
-        assert (len(findings(up, "audited")), len(findings(up, "flooded"))) == (1, limit)
+        # A command has the same budget, and adds the manager's findings for the names that it has left out.
+        assert (len(findings(up, "audited")), len(findings(up, "flooded"))) == (1, limit + 5)
+        assert len(resolver.asked) == 3 * (limit + 3)

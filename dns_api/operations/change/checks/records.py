@@ -48,6 +48,7 @@ async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
     changes = split_replacements([change for each in effects for change in each.changes])
     zones = [predict_zone(each.zone, each.zone_class) for each in effects if each.zone_class]
     expected = {domain for each in effects for domain in each.expected_domains}
+    limits: list[str] = []
     warnings = await find_change_warnings(
         evidence.reader,
         changes,
@@ -55,11 +56,14 @@ async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
         after_admission=True,
         is_declared=evidence.is_declared,
         expected_domains=expected,
+        on_unchecked=limits.append,
     )
     if deleted := [each.zone.key for each in evidence.having(Fate.DELETED)]:
-        warnings += await find_change_warnings(evidence.reader, (), deleted_zones=deleted)
+        warnings += await find_change_warnings(evidence.reader, (), deleted_zones=deleted, on_unchecked=limits.append)
     for text in warnings:
         yield Concern(text)
+    for text in limits:
+        yield Concern(text, is_about_review=True)
 
 
 async def unchecked_health(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -13,6 +13,7 @@ from dns_api.operations.diagnose.directory import Directory
 from dns_api.operations.diagnose.doctor.report import ok, warning
 from dns_api.operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS, scan_records, scan_zones
 from dns_api.operations.diagnose.finding import Finding
+from dns_api.operations.diagnose.health import report_hidden_by_status
 from dns_api.operations.diagnose.hidden import explain_barrier, find_barriers
 from dns_api.operations.read.reader import Reader
 from lib.zonemodel.chain import ADDRESS_TYPES
@@ -37,7 +38,15 @@ async def check_records(reader: Reader) -> AsyncIterator[Finding]:
 
 async def check_hidden(reader: Reader, audited: Sequence[AuditedZone]) -> AsyncIterator[Finding]:
     """Warn about the records for whose names a delegation or a child zone answers."""
-    barriers = list(find_barriers(audited).values())
+    found_barriers = find_barriers(audited)
+    if restricted := {each.key for each in audited if each.is_restricted}:
+        # The delegation can be in a namespace that the user cannot read.
+        zones = [each for each in await reader.list_zones() if each.key in restricted]
+        warned = await scan_records(reader, zones, lambda each: report_hidden_by_status(each) is not None)
+        for record in warned[:MAX_REPORTED_OBJECTS]:
+            if record.key not in found_barriers and (hidden := report_hidden_by_status(record)):
+                yield warning("audit", f"recordsets/{record.key}", f"{hidden.cause}: {hidden.message}", hidden.fix)
+    barriers = list(found_barriers.values())
     if not barriers:
         return
     shown = {each.record.owner: each for each in barriers[:MAX_REPORTED_OBJECTS]}

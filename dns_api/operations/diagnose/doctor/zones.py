@@ -25,15 +25,15 @@ from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.moves import current_status, describe_move, is_moving
 from dns_api.operations.read.name_servers import NOT_CONNECTED, list_name_servers
 from dns_api.operations.read.objects import StoredZone, parse_each
-from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.reader import Reader, get_optional
 from dns_api.operations.read.scan import scan, scan_all
-from dns_api.operations.read.store import Record, dnssec_status, find_owner
+from dns_api.operations.read.store import Record, StoredRecordSet, dnssec_status, find_owner
 from dns_api.operations.read.views import server_group_of
 from lib.base.text import pluralize
 from lib.base.timestamp import parse_time, utc_now
 from lib.kube.client import Client
 from lib.kube.errors import KubeError, NotFound, ResourceNotServed
-from lib.kube.objects import ReadOnlyManifest, ResourceRef
+from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 from lib.zonemodel.hosted_zone import GROUP as HOSTED
 from lib.zonemodel.hosted_zone import MISSING_KEYS_FIELD, describe_missing_keys, group_service
 from lib.zonemodel.name import Fqdn
@@ -57,11 +57,14 @@ async def check_objects(reader: Reader) -> AsyncIterator[Finding]:
 
 
 async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding]:
-    total = unhealthy = 0
+    total, unhealthy = 0, {failed: 0, warning: 0}
     pending = {failed: 0, warning: 0}  # Counted apart, so that a burst of changes hides no failure.
+    zones: dict[ObjectKey, StoredZone | None] = {}
     async for obj in scan_all(reader, ref):
         if _is_waiting_source(obj):
             continue  # It can be an equal request. If not, the check of hostnames reports it.
+        if ref is RECORD_SETS and await _is_evicted(reader, StoredRecordSet(obj), zones):
+            continue
         total += 1
         reasons = pending_reasons({**obj, "kind": ref.kind}, plain=True)
         if keys := _missing_transfer_keys(obj):
@@ -70,9 +73,10 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
             )
         if not reasons:
             problem = _health_problem(obj)
-            if problem and unhealthy < MAX_REPORTED_OBJECTS:
-                unhealthy += 1
-                yield warning("health", f"{ref.plural}/{_name(obj)}", problem, _remedy(ref.plural, obj))
+            report = failed if StoredRecordSet(obj).health_reason == Reason.ALL_UNHEALTHY else warning
+            if problem and unhealthy[report] < MAX_REPORTED_OBJECTS:
+                unhealthy[report] += 1
+                yield report("health", f"{ref.plural}/{_name(obj)}", problem, _remedy(ref.plural, obj))
             continue
         report = warning if _is_recent_change(obj) else failed
         pending[report] += 1
@@ -83,6 +87,17 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
     for report, count in pending.items():
         if (more := count - MAX_REPORTED_OBJECTS) > 0:
             yield report("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+
+
+async def _is_evicted(reader: Reader, stored: StoredRecordSet, zones: dict[ObjectKey, StoredZone | None]) -> bool:
+    """Return whether a Zone that the user can read evicts a RecordSet. `zones` keeps the Zones that were read."""
+    if stored.reason != Reason.NOT_ALLOWED_BY_ZONE:
+        return False
+    if stored.zone_key not in zones:
+        found = await get_optional(reader.client, ZONES, stored.zone_key)
+        zones[stored.zone_key] = next(iter(parse_each(StoredZone.parse, [found] if found else [])), None)
+    zone = zones[stored.zone_key]
+    return zone is not None and stored.is_evicted_by(zone)
 
 
 def _missing_transfer_keys(obj: ReadOnlyManifest) -> Sequence[str]:

@@ -30,7 +30,7 @@ def records_are_declared(lookup: Lookup) -> Iterator[Finding]:
         if record.type not in (*lookup.types, "DNAME"):
             continue
         values = format_values([format_list([*record.answer_lines, *record.routing_lines], MAX_LISTED, "; ")])
-        if record.status is not ObjectStatus.LIVE:
+        if record.status is not ObjectStatus.LIVE or not lookup.answers:  # Only an answer shows that it works.
             yield Finding(Status.NOTE, f"{record} is declared as {values}", owner_of(record))
         else:
             verb = "is" if record.fqdn == lookup.name else f"answers for {lookup.name} with"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Final
 
+from controllers.api.group import CHANGED_BY_ANNOTATION
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.providers.external.comparison import format_values
@@ -17,6 +19,9 @@ from dns_api.operations.read.apex import is_hosted
 from lib.base.private import is_private_address
 from lib.zonemodel.chain import ADDRESS_TYPES
 
+RESOLVER_AGREES: Final = "ResolverAgrees"
+RESOLVER_DIFFERS: Final = "ResolverDiffers"
+
 
 def resolver_agrees_with_servers(seen: ClientAnswers) -> Iterator[Finding]:
     if seen.resolved is None:
@@ -27,17 +32,37 @@ def resolver_agrees_with_servers(seen: ClientAnswers) -> Iterator[Finding]:
     resolver, answer = seen.resolved
     message = f"the resolver {resolver} answers {format_values(answer.values) or summarize({seen.kind: answer})}"
     if _is_expected(seen, answer):
-        yield Finding(Status.OK, f"the resolver {resolver} answers {seen.kind} {format_values(answer.values)}")
+        message = f"the resolver {resolver} answers {seen.kind} {format_values(answer.values)}"
+        yield Finding(Status.OK, message, cause=RESOLVER_AGREES)
     elif _stops_early(answer, seen.chain.lookups[0]):
         yield from _report_unfinished_chain(resolver, answer, seen)
     elif seen.chosen_resolvers and not answer.values:
         # The user says that clients use this resolver. This machine's own resolver need not know the zone.
         yield Finding(Status.PROBLEM, f"{message}, so its clients get no answer", fix=_advise_resolver(seen, answer))
+    elif seen.chosen_resolvers:
+        message = f"the clients of the resolver {resolver} still get {seen.kind} {format_values(answer.values)}"
+        fix = f"wait for its cache to expire, or {_advise_resolver(seen, answer)}"
+        yield Finding(Status.WARNING, message + _describe_latest_change(seen), fix=fix, cause=RESOLVER_DIFFERS)
     elif seen.authority.is_delegated and not seen.has_views:
         fix = "wait for its cache to expire or flush it, and check its forwarding and DNSSEC settings"
         yield Finding(Status.WARNING, message, fix=fix)
     else:
         yield Finding(Status.NOTE, f"{message}, so it has an old answer or does not use this zone")
+
+
+def _describe_latest_change(seen: ClientAnswers) -> str:
+    """Say when and by whom the answer was last edited, which tells how old the resolver's answer is."""
+    record = seen.chain.end.find(seen.kind)
+    if record is None:
+        return ""
+    edits = (
+        each for each in record.manifest["metadata"].get("managedFields") or () if "f:spec" in each.get("fieldsV1", ())
+    )
+    latest = max(edits, key=lambda each: each.get("time", ""), default=None)
+    if latest is None or "time" not in latest:
+        return ""
+    author = record.meta.annotations.get(CHANGED_BY_ANNOTATION) or latest.get("manager")
+    return f", although {author} changed the record at {latest['time']}"
 
 
 def forwarder_gets_whole_chain(seen: ClientAnswers) -> Iterator[Finding]:

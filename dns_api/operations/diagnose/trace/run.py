@@ -22,6 +22,7 @@ from dns_api.operations.diagnose.directory import Directory, owner_of
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.observation import Lookup
 from dns_api.operations.diagnose.observer import Observer
+from dns_api.operations.diagnose.rules.clients import RESOLVER_AGREES, RESOLVER_DIFFERS
 from dns_api.operations.diagnose.trace.known import KnownZones, RecordReader
 from dns_api.operations.diagnose.trace.names import NameWalker
 from dns_api.operations.diagnose.trace.result import Path, Trace, Use
@@ -38,6 +39,7 @@ from dns_api.operations.read.store import Record, get_zone
 from dns_api.operations.read.switches import explain_disabled_provider
 from lib.base.text import format_list
 from lib.kube.errors import Forbidden
+from lib.zonemodel.audit import Cause
 from lib.zonemodel.classless import classless_name
 from lib.zonemodel.name import is_at_or_below
 from server.service import NAMESPACE
@@ -45,6 +47,7 @@ from server.service import NAMESPACE
 TIME_LIMIT_S: Final = 30.0
 MAX_VIEWS: Final = 8
 _POLICY_TYPES: Final = ("TXT", "CAA")
+_DEAD_ENDS: Final = (Cause.TARGET_MISSING, Cause.LOOP)
 _PASTED: Final = re.compile(
     r"(?P<scheme>[a-z][a-z0-9+]*://)?(?P<user>[^\s/@]+@)?"
     r"(?P<host>\[[0-9a-f:.]+\]|[^\s/@:?#]+)(?::[0-9]+)?(?P<path>[/?#]\S*)?",
@@ -97,6 +100,7 @@ async def trace_name(
     walks = await _add_policy_findings(reader, walks)
     walks = [await _add_declared_faults(reader, each, name, kind) for each in walks]
     walks = [await _note_disabled_provider(reader, each) for each in walks]
+    walks = _excuse_other_views(walks)
     if len(walks) == 1:
         walks = [_note_other_views(walks[0], observer.directory, name, kind)]
 
@@ -155,6 +159,17 @@ def _reject_short_name(label: str, records: Sequence[Record]) -> None:
     """Raise InputError for a host name that lacks its domain."""
     if known := sorted({each.fqdn for each in records if each.name == label}):
         raise InputError("name", f"{label} is not a full name", f"try {format_list(known, MAX_VIEWS)}")
+
+
+def _excuse_other_views(walks: list[Walk]) -> list[Walk]:
+    """A resolver uses only one view. If it has the answer of one, it is right to differ from the others."""
+    if not any(finding.cause == RESOLVER_AGREES for walk in walks for finding in walk.findings):
+        return walks
+    note = Finding(Status.NOTE, "the resolver has another answer, because it does not use this view")
+    return [
+        replace(walk, findings=[note if each.cause == RESOLVER_DIFFERS else each for each in walk.findings])
+        for walk in walks
+    ]
 
 
 def _note_other_views(walk: Walk, directory: Directory, name: str, kind: str | None) -> Walk:
@@ -227,7 +242,7 @@ async def _add_declared_faults(reader: Reader, walk: Walk, name: str, kind: str 
     with suppress(Forbidden):
         for each in await audit_names(reader, [name]):
             record, problem = each.record, each.problem
-            if each.zone == walk.view.key and problem.dead_end and record.type in (kind, "CNAME"):
+            if each.zone == walk.view.key and problem.cause in _DEAD_ENDS and record.type in (kind, "CNAME"):
                 message = f"in {record.name} {record.type}, {problem.message}"
                 return walk.with_findings(Finding(Status.PROBLEM, message, f"RecordSet {record.owner}", problem.fix))
     return walk
