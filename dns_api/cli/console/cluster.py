@@ -10,6 +10,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 from urllib.parse import quote
 
+from cachetools import LRUCache
+
 from controllers.api.condition import STALLED, Reason
 from controllers.api.endpoint import EndpointReason, HostnameState
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
@@ -19,6 +21,7 @@ from controllers.api.zone import BlockCause
 from dns_api.cli.connection import Connection
 from dns_api.cli.console.rows import RowCache
 from dns_api.cli.console.traffic import Traffic
+from dns_api.operations.change.follow_up import PendingChange
 from dns_api.operations.diagnose.checker import Checker
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.health import PROVIDER_OFF, Health, read_health
@@ -58,6 +61,7 @@ _WITHOUT_FAILURE: Final = IN_PROGRESS | {
 }
 MAX_WATCHES_PER_KIND: Final = 4
 """Each watch holds a connection. Someone who visits more zones gets one watch for all of them."""
+_MAX_PENDING_CHANGES: Final = 16
 _SORT_FRACTION: Final = 16
 """Inserting a record into a sorted list computes about that many sort keys."""
 _SYSTEM_NAMESPACES: Final = RESERVED_NAMESPACES | {"kube-public"}
@@ -77,6 +81,8 @@ class Cluster(Reader):
         """For parsing what this user sends, so that other requests are served in the meantime."""
         self.progress: dict[str, tuple[str, int, int]] = {}
         """The latest report of each change that this user is applying. See `progress.py`."""
+        self.pending = LRUCache[str, PendingChange](_MAX_PENDING_CHANGES)
+        """This user's latest changes that were not live when their requests ended. See `outcome.py`."""
         self._identity: Identity | None = None
         self._zone_namespaces: set[str] | None = None
         self.rows = RowCache()
@@ -332,7 +338,7 @@ def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -
     if zone_failure is not None:
         problems.append(Problem(zone.domain, zone_failure, path))
     for record in records:
-        if record.is_equal_request:
+        if record.is_equal_request or record.key in health.evicted:
             continue
         finding = health.fault_of(record)
         if finding is None and zone_failure is None:  # A record's status usually only repeats that of a failed Zone.

@@ -13,6 +13,7 @@ from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.progress import track_progress
 from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Link, Page, Redirect, Request
+from dns_api.operations.change.follow_up import PendingChange, can_follow
 from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.result import Result, Status
@@ -24,6 +25,7 @@ from dns_api.operations.output.errors import CommandError, NotInEffectError, for
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import ObjectStatus
+from lib.base import system
 from lib.base.text import format_list
 from lib.kube.errors import KubeError
 
@@ -105,7 +107,12 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         raise result.error  # The form shows it, next to what the user has entered.
     if _is_under_way(result):
         result = replace(result, error=None)
-    return report(replace(result, notes=dialog.notes), _path_after(result, dialog), notices)
+    result = replace(result, notes=dialog.notes)
+    redirect = report(result, _path_after(result, dialog), notices)
+    if can_follow(proposal, result):
+        redirect = replace(redirect, outcome=system.token_hex(8))
+        request.cluster.pending[redirect.outcome] = PendingChange(proposal.effects, result, notices)
+    return redirect
 
 
 def _show_plan(

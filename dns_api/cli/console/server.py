@@ -114,6 +114,7 @@ class Redirect:
 
     Attributes:
         command: A command to copy, which the last sentence of the message introduces.
+        outcome: The ID under which the page can ask whether a pending change is live. See `outcome.py`.
     """
 
     path: str
@@ -122,6 +123,7 @@ class Redirect:
     is_success: bool = False
     links: Sequence[Link] = ()
     command: str = ""
+    outcome: str = ""
 
     @property
     def tone(self) -> str:

@@ -147,6 +147,7 @@ class Sessions:
         connection = replace(own.connection, client=await client.__aenter__(), namespace=(*namespaces, "default")[0])
         cluster = Cluster(connection, None, own.system_namespace)
         cluster.other_namespaces = tuple(namespaces[1:])
+        cluster.host_client = own.client
         if replaced := self._others.get(user):
             self.sign_out(replaced)
         if len(self._others) >= MAX_SESSIONS:

@@ -7,19 +7,29 @@ the change is live. Unlike the wait of `outcome.py`, this only reads, so it can 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from controllers.api.group import ZONES
 from dns_api.operations.change.outcome import find_saved
 from dns_api.operations.change.proposal import Effect, Fate, Proposal
 from dns_api.operations.change.record_edit import RecordEdit
 from dns_api.operations.change.result import Result, Status
+from dns_api.operations.output.notices import Notice
 from dns_api.operations.read.held import list_held_deletions
 from dns_api.operations.read.moves import is_moving
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader, get_optional
 from dns_api.operations.read.store import ObjectStatus, summarize_status
 from lib.kube.objects import ObjectKey
+
+
+@dataclass(frozen=True, slots=True)
+class PendingChange:
+    """A saved change, with the `notices` that its final message must repeat."""
+
+    effects: Sequence[Effect]
+    result: Result
+    notices: Sequence[Notice]
 
 
 def can_follow(proposal: Proposal, result: Result) -> bool:
@@ -29,8 +39,9 @@ def can_follow(proposal: Proposal, result: Result) -> bool:
     return bool(proposal.effects) and not any(step.takes_days for step in proposal.steps)
 
 
-async def follow_up(reader: Reader, effects: Sequence[Effect], result: Result) -> Result | None:
+async def follow_up(reader: Reader, pending: PendingChange) -> Result | None:
     """Return the result that takes the place of a pending one, or None while the change is pending. Raises KubeError."""
+    result = pending.result
     keys = list({each.zone.key for each in result.records})
     listed = await reader.list_record_sets(keys) if keys else []
     saved = find_saved(result.records, listed)
@@ -43,7 +54,7 @@ async def follow_up(reader: Reader, effects: Sequence[Effect], result: Result) -
         return None
     # Another team's pending record must not delay the result of a change that concerns only records.
     if result.settings or not result.records:
-        for effect in effects:
+        for effect in pending.effects:
             if not await _is_zone_ready(reader, effect):
                 return None
     if len(saved) < len(result.records):

@@ -43,6 +43,7 @@ TABLE: Final = {
     "/doctor": Row(changes="edit", form={"cause": "Loop", "namespace": "{namespace}", "name": "classified"}),
     "/history": Row(),
     "/undo": Row(None),  # It needs the ID of an action.
+    "/outcome": Row(),
     "/progress": Row(),
     "/trace": Row(),
     "/traffic": Row("owner"),

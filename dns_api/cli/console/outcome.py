@@ -1,0 +1,19 @@
+"""The end of a pending change. outcome.js asks about it for as long as a page shows the change's message."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from dns_api.cli.console.review import report
+from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.operations.change.follow_up import follow_up
+
+
+async def outcome(request: Request) -> Page | Redirect | web.Response:
+    """Lead to a page that has only the final message, or respond without content while there is none."""
+    if "id" not in request.form:
+        return Page("layout", title="Result")
+    pending = request.cluster.pending.get(request.field("id"))
+    if pending and (result := await follow_up(request.cluster, pending)):
+        return report(result, "/outcome", pending.notices)
+    return web.Response(status=204)
