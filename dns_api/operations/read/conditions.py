@@ -191,9 +191,10 @@ def pending_reasons(obj: ReadOnlyManifest, *, plain: bool = False) -> list[str]:
         for each in get_conditions(obj)
         if each["type"] in POSITIVE_CONDITIONS and (each.get("status") != "True" or not is_current(obj, each))
     ]
-    failures = [each for each in unmet if each.get("status") == "False" and is_current(obj, each)]
-    if plain and any(each["type"] == "Accepted" for each in failures):
-        unmet = failures  # The other conditions only wait for the acceptance.
+    current = [each for each in unmet if is_current(obj, each)]
+    if plain and any(each["type"] == "Accepted" for each in current):
+        # Unless they report a failure of their own, the other conditions only wait for the acceptance.
+        unmet = [each for each in current if each["type"] == "Accepted" or each.get("status") == "False"]
     reasons = [format_condition(obj, each, plain=plain) for each in unmet]
     if blocked := find_unmentioned_block(obj):
         reasons.append(escape_line(f"a change also needs confirmation: {blocked}"))

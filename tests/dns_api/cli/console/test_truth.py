@@ -35,6 +35,11 @@ def status_of(page: str, name: str) -> tuple[str, str]:
     return BADGE.findall(row.partition("</tr>")[0])[-1]
 
 
+async def zone_health(session: Session) -> list[tuple[str, str]]:
+    """Return the badges in the column Health of the only zone."""
+    return BADGE.findall((await read(session, "/")).partition("<tbody>")[2].split("<td")[2])
+
+
 def verdict(page: str, box: str) -> tuple[str, str]:
     """Return the tone and the headline of a page's summary."""
     return re.findall(rf'id="{box}" class="notice (\w+)">\s*<h2>(.*?)</h2>', page, re.DOTALL)[0]
@@ -63,12 +68,14 @@ async def test_each_role_sees_on_each_page_what_dig_returns(scene: Scene) -> Non
                 assert (tone == "ok", text) == (is_working, listed[name]), (role, name)
                 assert status_of(found, fqdn) == (tone, text), (role, name)
                 tone, headline = verdict(await read(session, f"/trace?name={fqdn}"), "conclusion")
-                assert tone == ("ok" if is_working else "bad"), (role, headline)
+                # The trace of a working name warns that its zone has a held change.
+                assert tone == ("warn" if is_working else "bad"), (role, headline)
+                assert (f"get A {declared[name]}" in headline) == is_working, (role, headline)
             assert verdict(doctor, "summary")[0] == "bad", role
             assert f"the target secrt.{scene.domain} does not exist" in doctor.lower(), role
             assert f"{DOWN}" in doctor, role
             assert "change guard" in doctor, role
-            assert status_of(await read(session, "/"), scene.domain) == ("bad", "4 problems"), role
+            assert await zone_health(session) == [("warn", "Needs confirmation"), ("bad", "4 problems")], role
             for tab in ("", "/settings", "/history", "/grants", "/keys"):
                 heading = (await read(session, scene.path + tab)).partition("<h1>")[2].partition("</div>")[0]
                 assert [tone for tone, _ in BADGE.findall(heading)] == ["warn"], (role, tab)
@@ -151,13 +158,13 @@ async def test_a_lost_grant_is_a_plain_problem_and_an_eviction_is_none(scene: Sc
         doctor = await read(owner, "/doctor")
         assert f"{scene.team}/shop" in doctor
         for page in (doctor, await read(tenant, "/doctor")):
-            assert not re.search("Accepted is|ZoneUnit|generation", page)
+            assert not re.findall(".{0,99}(?:Accepted is|ZoneUnit|generation).{0,99}", page)
 
         await scene.run("zone", "evict", "zone", scene.team, "--yes")
         await scene.run("wait", "zone")
         assert await asyncio.to_thread(scene.dig, "shop") == "NXDOMAIN"
         assert status_of(await read(owner, scene.path), "shop") == ("plain", "Evicted")
-        assert status_of(await read(owner, "/"), scene.domain) == ("ok", "Live")
+        assert await zone_health(owner) == [("ok", "Live")]
         assert f"{scene.team}/shop" not in await read(owner, "/doctor")
         assert "has evicted these records" in await read(tenant, "/doctor")
 

@@ -21,7 +21,7 @@ from tests.dns_api.cli.command import Cli
 from tests.product.claim import claim
 from tests.product.harness import routed
 from tests.product.product import Up
-from tests.product.run import SharedProducts
+from tests.product.run import Products
 from tests.support.objects import new_namespace, record_set, to_yaml, zone, zone_class
 from tools.polling import poll_until
 
@@ -30,8 +30,10 @@ DOWN, BACKUP = "127.0.0.11", "127.0.0.12"
 
 
 @pytest.fixture
-def up(shared_products: SharedProducts) -> Up:
-    return shared_products.get("truth", "--console", "127.0.0.1:0", "--health-check-networks", "127.0.0.0/24")
+def up(products: Products) -> Iterator[Up]:
+    """Each test has its own installation, because the owner's Diagnostics page covers all namespaces."""
+    with products.run("--console", "127.0.0.1:0", "--health-check-networks", "127.0.0.0/24") as product:
+        yield product
 
 
 @dataclass
