@@ -482,6 +482,7 @@ spec:
                   findings:
                     type: array
                     description: The findings, including dismissed ones.
+                    x-kubernetes-list-type: atomic
                     items:
                       type: object
                       description: A reason why published records do not work.

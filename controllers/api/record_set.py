@@ -115,7 +115,13 @@ class AuditStatus(Model):
     """The findings of the manager's audit, for users who cannot read all the records that it has checked."""
 
     observed_generation: ObservedGeneration = None
-    findings: Annotated[tuple[ReportedFinding, ...], Field(description="The findings, including dismissed ones.")] = ()
+    findings: Annotated[
+        tuple[ReportedFinding, ...],
+        Field(
+            description="The findings, including dismissed ones.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
 
 
 class RecordSetStatus(CompactModel):

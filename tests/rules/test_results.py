@@ -24,7 +24,18 @@ COMMANDS_WITHOUT_ROW = {
     "It runs a daemon.": "console manager server up update-gateway",
 }
 """The other commands, by the reason. A name without a colon stands for all its subcommands."""
-READING_PAGES = {"//", "//history", "//progress", "//trace", "//traffic", "", "/backup", "/export", "/history"}
+READING_PAGES = {
+    "//",
+    "//history",
+    "//outcome",
+    "//progress",
+    "//trace",
+    "//traffic",
+    "",
+    "/backup",
+    "/export",
+    "/history",
+}
 """The other routes, as `Row.page` spells them."""
 
 

@@ -29,5 +29,5 @@ def test_last_line_has_the_old_answer_of_a_named_resolver(
 
 def test_record_whose_health_check_may_not_run_is_not_live(cli: Cli, served_zone: str) -> None:
     cli.ok("record", "add", f"www.{served_zone}", "A", "10.0.0.71", "--health-check", "tcp://:80")
-    (row,) = json.loads(cli.ok("record", "list", served_zone, "-o", "json"))
-    assert row["status"] == "Unchecked"
+    rows = json.loads(cli.ok("record", "list", served_zone, "-o", "json"))
+    assert [each["status"] for each in rows if each["type"] == "A"] == ["Unchecked"]
