@@ -430,7 +430,8 @@ def audit_change(
             broken += directory.check(key, across_tenants=True).findings
     if broken:
         previous = Directory(before)
-        broken = [each for each in broken if not _was_found(each, previous)]
+        vacated = {record.name for key, record in old.items() if key not in kept}
+        broken = [_as_loss(each, vacated) for each in broken if not _was_found(each, previous)]
     return [each for each in written if not each.is_dismissed], [each for each in broken if not each.is_dismissed]
 
 
@@ -450,6 +451,22 @@ def _index_after_change(
                 each.name for each in zone.records if each.owner not in kept
             )
     return directory
+
+
+def _as_loss(finding: AuditFinding, vacated: Collection[str]) -> AuditFinding:
+    """Reword a finding whose target the change removes. The usual advice would be to create that very target."""
+    record, problem = finding.record, finding.problem
+    if problem.dead_end is None or problem.dead_end.name not in vacated or problem.cause is Cause.LOOP:
+        return finding
+    name, command = problem.dead_end.name, ""
+    if name not in record.targets:
+        message, fix = f"it leads to {name}, which would be gone", f"first change the record that points at {name}"
+    elif record.managed_by:
+        message, fix = f"it would lose its target {name}", f"it is managed by {record.managed_by}, so change it there"
+    else:
+        command = _Edit(finding.zone, record, problem.remove).command
+        message, fix = f"it would lose its target {name}", f"first point it elsewhere, or remove it with `{command}`"
+    return replace(finding, problem=replace(problem, message=message, fix=fix), command=command)
 
 
 def _was_found(finding: AuditFinding, previous: Directory) -> bool:

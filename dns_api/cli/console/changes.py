@@ -11,6 +11,7 @@ from typing import Final
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import ProviderRef
 from controllers.api.zone import CATALOG_NOT_FOLLOWED
+from controllers.api.zone_class import parse_zone_class
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.permissions import describe_refusal
@@ -35,7 +36,6 @@ from dns_api.operations.zones.creation import CreateZone, describe_network
 from dns_api.operations.zones.secondary import with_primaries
 from dns_api.operations.zones.split import with_parents_records
 from lib.kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
-from lib.kube.objects import ObjectKey
 from lib.zonemodel.classless import reverse_zones
 from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.name import Fqdn
@@ -87,10 +87,11 @@ async def create_zone(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             return await _create_zones(request, namespace)
     try:
-        classes = [str(ObjectKey.parse(each)) for each in await Reader(client, namespace).list_visible(ZONE_CLASSES)]
+        classes = parse_each(parse_zone_class, await Reader(client, namespace).list_visible(ZONE_CLASSES))
     except Forbidden:
         classes = []
-    shown = {"classes": classes, "default_namespace": namespace}
+    has_signing = any(map(lifecycle.signs, classes))
+    shown = {"classes": [str(each.key) for each in classes], "default_namespace": namespace, "has_signing": has_signing}
     return Page("create_zone", errors=errors, **shown)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -60,6 +60,7 @@ async def keys(request: Request) -> Page | Redirect:
         "other_zones": _find_other_zones(listed),
         "off": off,
         "revoked": revoked,
+        "revocable": await _find_revocable(request, found, zone),
         "has_proxy": traits_of(zone.spec.provider.name).has_proxy,
         "formats": {each: label for each, (label, _) in _CLIENTS.items()},
     }
@@ -76,8 +77,23 @@ async def all_keys(request: Request) -> Page | Redirect:
             return await _revoke(request, revoked, "/keys")
     zones = {name: ObjectKey(*zone_ref_key(each)) for name, each in found.items()}
     missing = await find_missing_zones(request.cluster.client, zones.values())
-    shown = {"keys": found, "zones": zones, "missing_zones": missing, "other_zones": _find_other_zones(listed)}
+    shown: dict[str, object] = {
+        "keys": found,
+        "zones": zones,
+        "missing_zones": missing,
+        "other_zones": _find_other_zones(listed),
+    }
+    shown["revocable"] = await _find_revocable(request, found, None)
     return Page("all_keys", errors=errors, revoked=revoked, **shown)
+
+
+async def _find_revocable(request: Request, found: Mapping[str, Manifest], zone: StoredZone | None) -> set[str]:
+    may = await request.may(zone)
+    if not may.revoke_key:
+        return set()
+    if may.manage_installation:
+        return set(found)
+    return {name for name, key in found.items() if await request.permissions.may_revoke(request.cluster, key)}
 
 
 async def _revoke(request: Request, key: Manifest | None, path: str) -> Redirect:

@@ -6,6 +6,7 @@ The API server answers both questions, and it checks every write itself. Nothing
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
@@ -20,8 +21,8 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import record_namespace
 from dns_api.standalone.tokens import Role
 from lib.base import system
-from lib.kube.errors import KubeError
-from lib.kube.objects import ResourceRef
+from lib.kube.errors import Forbidden, KubeError, NotFound
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 
 MAX_AGE_S: Final = 300
 """A token's role never changes, but an administrator of a cluster can bind another role at any time."""
@@ -46,6 +47,8 @@ class Permissions:
 
     edit_records: bool
     create_zone: bool
+    create_settings: bool
+    """A ZoneClass, which a new zone needs for name servers of its own, a connection or other signing."""
     create_key: bool
     revoke_key: bool
     manage_installation: bool
@@ -66,12 +69,13 @@ class PermissionCache:
 
     def __init__(self) -> None:
         self._answers: dict[Permission, bool] = {}
+        self._revocable: dict[str, bool] = {}
         self._since = system.monotonic()
         self._identity: Identity | None = None
 
     async def read(self, cluster: Cluster, zone: StoredZone | None) -> Permissions:
         if system.monotonic() - self._since > MAX_AGE_S:
-            self._answers, self._since = {}, system.monotonic()
+            self._answers, self._revocable, self._since = {}, {}, system.monotonic()
 
         async def allows(verb: str, ref: ResourceRef, *namespaces: str, name: str = "") -> bool:
             asked = (Permission(ref.group, ref.plural, verb, each, name) for each in namespaces)
@@ -85,7 +89,8 @@ class PermissionCache:
         role = await self._role_in(cluster, zone)
         general = {
             "edit_records": may_write and role.includes(Role.EDIT),
-            "create_zone": await allows("create", ZONES, *own),
+            "create_zone": await allows("create", ZONES, *own) and (zone is not None or await _has_settings(cluster)),
+            "create_settings": await allows("create", ZONE_CLASSES, *own),
             "create_key": await allows("create", UPDATE_KEYS, *for_records),
             "revoke_key": role is Role.ADMIN and await allows("delete", UPDATE_KEYS, *for_records),
             "manage_installation": await allows("list", SECRETS, cluster.system_namespace),
@@ -110,6 +115,17 @@ class PermissionCache:
             manage_signing_keys=await allows("patch", SECRETS, key_home or DNSSEC_NAMESPACE, name=key_name),
         )
 
+    async def may_revoke(self, cluster: Cluster, key: Manifest) -> bool:
+        """Try the deletion in a dry run. A review does not tell that a key covers zones beyond the user's role."""
+        uid = key["metadata"]["uid"]
+        if uid not in self._revocable:
+            try:
+                await cluster.client.delete(UPDATE_KEYS, **ObjectKey.parse(key)._asdict(), dry_run=True)
+                self._revocable[uid] = True
+            except Forbidden, NotFound:
+                self._revocable[uid] = False
+        return self._revocable[uid]
+
     async def _role_in(self, cluster: Cluster, zone: StoredZone | None) -> Role:
         """Return the highest role that a user of `dns-api up` has for a zone. Other users have no such limit.
 
@@ -128,6 +144,15 @@ class PermissionCache:
             except KubeError:
                 return True  # A button that is refused explains more than one that is missing.
         return self._answers[permission]
+
+
+async def _has_settings(cluster: Cluster) -> bool:
+    """Return False for a user of `dns-api up` who has no ZoneClass for a new zone. No role can create one."""
+    if await cluster.highest_role() is None:
+        return True
+    with suppress(KubeError):
+        return bool(await cluster.list_visible(ZONE_CLASSES))
+    return False
 
 
 def namespace_for_records(cluster: Cluster, zone: StoredZone) -> str:

@@ -30,10 +30,11 @@ from dns_api.cli.console.record_fields import (
     value_lines,
     with_switch,
 )
+from dns_api.cli.console.renames import review_rename
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.aliases import with_other_half
-from dns_api.operations.change.proposal import Proposal, join_proposals
+from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import done
 from dns_api.operations.change.steps import propose_edit
@@ -188,12 +189,10 @@ async def _save(request: Request, subject: _Subject, fields: RecordFields) -> Pa
 
     proposal = await propose_at_names(request.cluster, zone, [fields.name], propose)
     dialog = Dialog(table, zone, has_form=True, cancel=table, skips_routine=True)
-    if is_rename:
-        dialog = replace(dialog, verb="Rename")
     if "another" in request.form:
         kept = {name: request.field(name) for name in ("type", "ttl", "view") if request.field(name)}
         dialog = replace(dialog, path=f"{zone_path(zone)}/record?{urlencode(kept)}")
-    return await review_change(request, proposal, dialog)
+    return await (review_rename if is_rename else review_change)(request, proposal, dialog)
 
 
 def _propose_edit(
@@ -230,8 +229,5 @@ def _propose_rename(
     if disabled is not None:
         edits = with_switch(edits, disabled=disabled)
     editor = subject.editor(at_name, force=False)
-    renames = [
-        propose_rename(subject.zone, each, editor.copy_to(fields.name, edit.record), FIELD_MANAGER)
-        for each, edit in zip(subject.stored, edits, strict=False)
-    ]
-    return replace(join_proposals(renames), is_entered=True)
+    copies = [editor.copy_to(fields.name, edit.record) for edit in edits[: len(subject.stored)]]
+    return propose_rename(subject.zone, subject.stored[: len(copies)], copies, FIELD_MANAGER)

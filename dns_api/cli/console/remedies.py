@@ -17,6 +17,8 @@ from urllib.parse import urlencode
 _ADVICE: Final = re.compile(r"(?P<lead>,? with |: | and |\b[Rr]un |\b[Ss]ee )?`(?P<command>dns-api [^`]+)`")
 _ELSEWHERE: Final = (" on your own machine", " in one of them")
 """What follows a command that must run on another machine than the console's."""
+_REQUEST: Final = re.compile(r"\b[Aa]sk [^;.`]{1,60} to $")
+"""What precedes a command that someone else must run."""
 _ZONE_KEY: Final = re.compile(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*")
 _FLAGS_WITHOUT_VALUE: Final = frozenset({"--enable", "--remove", "--add", "--delegate", "-A", "--yes", "--blocked"})
 _PLACEHOLDER: Final = re.compile(r"ADDRESS|VALUE|NAME|<\w+>")
@@ -88,6 +90,8 @@ def split_advice(text: str) -> tuple[str, list[Remedy]]:
         remedy, lead = find_remedy(match["command"]), match["lead"] or ""
         if remedy is None or match.string.startswith(_ELSEWHERE, match.end()):
             return match[0]
+        if not remedy.needs and _REQUEST.search(match.string, 0, match.start()):
+            return match[0]  # The reader's own page would show no more than this one.
         remedies.append(remedy)
         # Before "with" or a colon, the sentence has said what the command does.
         if lead.endswith(("with ", ": ")) or (lead == " and " and match.start() == dropped_until):

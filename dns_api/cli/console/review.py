@@ -45,9 +45,17 @@ LIFE_CYCLE_WAIT_S: Final = 60
 
 @dataclass(frozen=True, slots=True)
 class Download:
-    file_name: str
+    restore_command: str
     path: str
     notes: Sequence[str]
+
+
+@dataclass(frozen=True, slots=True)
+class Offer:
+    """A button that shows another plan for the same form. It sets the field `offer`, which later requests keep."""
+
+    label: str
+    value: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +72,7 @@ class Dialog:
         wait_s: How long to wait for the effect, if not WAIT_S. 0 is for a page that shows the progress itself.
         backup: The backup to offer, if the change deletes the `zone`.
         choices: The labels of the checkboxes next to the confirming button, by field name.
+        offer: Another way to make the change.
         notes: What the user should know or do once the change is saved.
         cancel: Where Cancel leads, if not to the zone's records or to the list of zones.
         skips_routine: Whether a routine edit, which the user can undo, is applied without its plan.
@@ -80,6 +89,7 @@ class Dialog:
     wait_s: float | None = None
     backup: Download | None = None
     choices: Mapping[str, str] = field(default_factory=dict)
+    offer: Offer | None = None
     notes: Sequence[str] = ()
     cancel: str = ""
     skips_routine: bool = False
@@ -109,6 +119,8 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         result = replace(result, error=None)
     result = replace(result, notes=dialog.notes)
     redirect = report(result, _path_after(result, dialog), notices)
+    if dialog.backup:
+        redirect = replace(redirect, command=dialog.backup.restore_command)
     if can_follow(proposal, result):
         redirect = replace(redirect, outcome=system.token_hex(8))
         request.cluster.pending[redirect.outcome] = PendingChange(proposal.effects, result, notices)

@@ -113,7 +113,7 @@ class Redirect:
     """A redirect, with a message for the next page. Only `review.report` words a result, or sets `is_success`.
 
     Attributes:
-        command: A command to copy, which the last sentence of the message introduces.
+        command: A command to copy, which is shown below the message.
         outcome: The ID under which the page can ask whether a pending change is live. See `outcome.py`.
     """
 

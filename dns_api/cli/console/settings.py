@@ -13,7 +13,12 @@ from dns_api.cli.console.forms import EditForm
 from dns_api.cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.backup.archive import encode_backup
-from dns_api.operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
+from dns_api.operations.backup.zone_backup import (
+    backup_name,
+    collect_zone_backup,
+    describe_secrets,
+    format_restore_command,
+)
 from dns_api.operations.change.result import done
 from dns_api.operations.change.revocation import Revocation
 from dns_api.operations.change.setting import DNSSEC, NAME_SERVERS, Edits, ListMode, normalize, settings_of
@@ -144,6 +149,8 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
         proposal = replace(proposal, steps=[*proposal.steps, Revocation(deletion.revocable)])
     is_slow = proposal.delay_s >= LIFE_CYCLE_WAIT_S
     kept = kept_credentials(proposal)
+    notes = [f"Kept {each}, which you can revoke under {'Keys' if each.key else 'Tokens'}." for each in kept]
+    notes.append("To get the zone back, an administrator runs the command below in the folder of the backup.")
     path = f"{zone_path(zone)}/backup?erasure={deletion.erasure}"
     dialog = Dialog(
         "/",
@@ -153,9 +160,9 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
         typed_name=zone.domain,
         cancel=f"{zone_path(zone)}/settings",
         wait_s=0 if is_slow else LIFE_CYCLE_WAIT_S,
-        backup=Download(backup_name(zone), path, await describe_secrets(client, zone)),
+        backup=Download(format_restore_command(zone), path, await describe_secrets(client, zone)),
         choices={"revoke": f"Also revoke {', '.join(map(str, deletion.revocable))}"} if deletion.revocable else {},
-        notes=[f"Kept {each}, which you can revoke under {'Keys' if each.key else 'Tokens'}." for each in kept],
+        notes=notes,
     )
     return await review_change(request, proposal, dialog)
 

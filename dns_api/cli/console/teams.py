@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from controllers.api.grant_access import list_access
@@ -15,6 +16,7 @@ from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.result import Deed, Verb, done
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.installation import is_embedded_api
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import relative_name
@@ -36,20 +38,31 @@ async def grants(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     if not zone.is_readable:
         raise CommandError("Only the owner of a zone can see and change its grants.")
+    # In a Kubernetes cluster, a namespace means much more than DNS, and other tools create it.
+    adds_teams = (await request.may(zone)).manage_installation and await is_embedded_api(request.cluster.client)
     if request.is_post:
         await request.require(zone, "share_zone", "change who may publish in this zone")
         is_removal, path = "remove" in request.form, f"{zone_path(zone)}/grants"
         with collect_errors(errors):
             if "back" not in request.form:
-                propose = propose_grant_removal if is_removal else propose_grant
+                propose = propose_grant_removal if is_removal else partial(propose_grant, creates_namespace=adds_teams)
                 proposal = await propose(request.cluster.client, zone, _read_grant(request, zone), force=False)
                 verb = "Remove" if is_removal else "Grant"
                 dialog = Dialog(path, zone, verb=verb, has_form=not is_removal, cancel=path)
                 return await review_change(request, proposal, dialog)
+    shown = {"entries": list_access(zone), "extents": _EXTENTS, "types": _COMMON_TYPES, "adds_teams": adds_teams}
+    return Page("grants", zone=zone, errors=errors, form=_fill_grant_form(request), **shown)
+
+
+def _fill_grant_form(request: Request) -> dict[str, str]:
+    """The button of a problem names its types in the field `type`. Those that have a checkbox move there."""
     is_filled = "extent" in request.form and "remove" not in request.form
-    form = request.form if is_filled else {f"type-{each}": "on" for each in DEFAULT_TYPES}
-    shown = {"entries": list_access(zone), "extents": _EXTENTS, "types": _COMMON_TYPES}
-    return Page("grants", zone=zone, errors=errors, form=form, **shown)
+    form = dict(request.form) if is_filled else {}
+    if is_filled and request.is_post:
+        return form
+    types = form.get("type", "").replace(",", " ").split() or DEFAULT_TYPES
+    form["type"] = ", ".join(each for each in types if each not in _COMMON_TYPES)
+    return form | {f"type-{each}": "on" for each in types}
 
 
 def _read_grant(request: Request, zone: StoredZone) -> GrantRequest:

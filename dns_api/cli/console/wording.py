@@ -53,7 +53,10 @@ def prose(context: Context, text: str, buttons: bool = False) -> Markup:
     html = Markup().join(_CODE.format(part) if index % 2 else _mark_times(part) for index, part in parts)
     permitted = (each for each in remedies if not each.needs or getattr(may, each.needs, False))
     usable = [each for each in permitted if each.removes not in context.get("unsaved", ())]
-    links = Markup().join((_BUTTON if buttons else _LINK).format(root, each.path, each.label) for each in usable)
+    usable = [each for each in usable if f"{root}{each.path}" != context["request"].path_qs] if root else usable
+    links = Markup("" if buttons else " ·").join(
+        (_BUTTON if buttons else _LINK).format(root, each.path, each.label) for each in usable
+    )
     return html + (Markup('<span class="row remedies">{}</span>').format(links) if buttons and links else links)
 
 

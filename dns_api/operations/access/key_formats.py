@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import ip_address
@@ -77,7 +78,12 @@ class ZoneKey:
 
     @property
     def scope(self) -> str:
-        return f"names {','.join(self.key.spec.names)} and types {','.join(self.key.spec.types)} in {self.domain}"
+        names, types = _describe_list("names", self.key.spec.names), _describe_list("types", self.key.spec.types)
+        return f"{names} and {types} in {self.domain}"
+
+
+def _describe_list(noun: str, values: Sequence[str]) -> str:
+    return f"all {noun}" if list(values) == ["*"] else f"{noun} {','.join(values)}"
 
 
 @dataclass(frozen=True, slots=True)

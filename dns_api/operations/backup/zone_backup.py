@@ -74,6 +74,11 @@ def backup_name(zone: StoredZone) -> str:
     return f"{backup_prefix(zone.domain)}{zone.meta.uid[:8]}.json"
 
 
+def format_restore_command(zone: StoredZone) -> str:
+    """Return the command that restores a downloaded backup, when run in the directory of that file."""
+    return f"dns-api restore {backup_name(zone)} --zone {zone.key}"
+
+
 def first_backup_file(zone: StoredZone) -> Path:
     """Return the file that has a zone as it was before its deletion began. Raises CommandError."""
     try:

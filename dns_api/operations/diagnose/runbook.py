@@ -11,7 +11,9 @@ import yaml
 
 from controllers.api.condition import Cause, ConditionType, Reason
 from controllers.api.deletion_protection import blocks_record_sets
+from controllers.api.grant_advice import format_grant_command, reports_missing_grant
 from dns_api.operations.read.conditions import find_unmentioned_block
+from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.published import secondary_status
 from dns_api.operations.read.store import Record, blocks_record_changes, has_frozen_names, summarize_status
@@ -46,11 +48,36 @@ def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
     if reason == Reason.PROVIDER_UNAVAILABLE and _has_failed_transfer(obj):
         change = f"dns-api zone set {ObjectKey.parse(obj)} --primary ADDRESS"
         return f"Check that the primary runs and allows the transfer, or change its address or key with `{change}`."
+    if reason == Reason.NOT_ALLOWED_BY_ZONE and (advice := _advise_on_refusal(obj)):
+        return advice
     cause = find_cause(obj, reason)
     if cause in _OWNERSHIP_ACTIONS:
         return _OWNERSHIP_ACTIONS[cause]
     entry = load_runbook().get(reason)
     return entry[1] if entry is not None else None
+
+
+def _advise_on_refusal(obj: Mapping[str, Any]) -> str | None:
+    """Return what ends a Zone's refusal of a RecordSet. The Zone's owner reads this too, and not only the tenant."""
+    if "type" not in obj.get("spec", ()):
+        return None
+    if not reports_missing_grant(_find_message(obj, Reason.NOT_ALLOWED_BY_ZONE)):
+        return "The zone's owner can allow the record in the zone's grants and evictions. Otherwise, delete it."
+    spec, namespace = obj["spec"], obj["metadata"]["namespace"]
+    command = format_grant_command(ObjectKey(*zone_ref_key(obj)), namespace, spec["name"], [spec["type"]])
+    return f"The zone's owner can grant the name to namespace {namespace} with {command}."
+
+
+def _describe_missing_grant(obj: Mapping[str, Any]) -> str:
+    spec, namespace = obj["spec"], obj["metadata"]["namespace"]
+    problem = f"Namespace {namespace} has no grant for {spec['name']} {spec['type']}"
+    if parse_conditions(obj).is_true(ConditionType.PROGRAMMED):
+        return f"{problem}, so the record is frozen: it is still published, but no longer updated."
+    return f"{problem}."
+
+
+def _find_message(obj: Mapping[str, Any], reason: str) -> str:
+    return next((each.message for each in parse_conditions(obj).items if each.reason == reason), "")
 
 
 def _has_failed_transfer(obj: Mapping[str, Any]) -> bool:
@@ -68,7 +95,9 @@ def find_cause(obj: Mapping[str, Any], reason: str) -> Cause | None:
 def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
     """Return the message of an object's condition with this reason, and the fix, as sentences."""
     meaning, _ = load_runbook().get(reason, ("", ""))
-    message = next((each.message for each in parse_conditions(obj).items if each.reason == reason), "")
+    message = _find_message(obj, reason)
+    if reports_missing_grant(message) and "type" in obj.get("spec", ()):
+        message = _describe_missing_grant(obj)
     return message or meaning, find_action(obj, reason) or "Run `dns-api doctor`."
 
 

@@ -46,6 +46,7 @@ from lib.kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey
 
 RELEASE_TIMEOUT_S: Final = 120.0
+_MAX_LISTED_FROZEN: Final = 10
 MAX_LISTED_WITHDRAWALS: Final = 5
 _REMOVE_WITHDRAWALS: Final = (
     "archive the ready ones with `dns-api withdrawal archive -A >> withdrawals.yaml`, "
@@ -220,10 +221,19 @@ async def propose_deletion(
     for each, zones in shared.items():
         kept.append(f"{each} is kept, because it also covers {zones}; it works again if you create the zone again")
     warnings = [*_find_dependents(zone, views, kept), *_find_delegation_warnings(deletion)]
+    if erasure is not Erasure.NOTHING:
+        warnings += _find_unrestorable(records)
     if withdrawals:
         warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
     steps = [deletion, Revocation(revocable)] if revoke else [deletion]
     return Proposal(steps, notes=notes, warnings=warnings, delay_s=removal_wait_s(zone))
+
+
+def _find_unrestorable(records: Sequence[Record]) -> Iterator[str]:
+    """Yield a warning about frozen records. The zone keeps such a record, but would not publish it a second time."""
+    if frozen := [each for each in records if each.is_rejected and each.conditions.is_true(ConditionType.PROGRAMMED)]:
+        names = format_list([f"{each} of namespace {each.key.namespace}" for each in frozen], _MAX_LISTED_FROZEN)
+        yield f"a restore does not publish frozen records again until the zone allows them: {names}"
 
 
 def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], of_credentials: Sequence[str]) -> Iterator[str]:

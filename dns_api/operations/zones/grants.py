@@ -9,17 +9,20 @@ from __future__ import annotations
 import copy
 import shlex
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import ConditionType
 from controllers.api.grant_access import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
 from controllers.api.grant_names import Extent, Names, parse_pattern
-from controllers.api.group import ZONES
+from controllers.api.group import NAMESPACES, ZONES
 from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.api.zone import DELEGATING_TYPES, AllowedRecordSets
 from dns_api.operations.change.diff import Row
-from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext
+from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.values import InputError, parse_type
 from dns_api.operations.output.errors import CommandError
@@ -29,6 +32,7 @@ from dns_api.operations.read.store import find_owner, relative_name, require_wri
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.eviction import describe_eviction, evictions_of
 from lib.kube.client import Client
+from lib.kube.errors import AlreadyExists
 from lib.kube.names import validate_dns1123_label
 from lib.kube.objects import Manifest
 from lib.zonemodel.hostname import PROOF_LABELS
@@ -62,17 +66,47 @@ class GrantRequest:
         return [each for each in types if not self.types or each in self.types]
 
 
-async def propose_grant(client: Client, zone: StoredZone, request: GrantRequest, *, force: bool) -> Proposal:
-    """Propose to let a namespace publish names. Raises CommandError or KubeError."""
+@dataclass(frozen=True, slots=True)
+class CreateNamespace(Step):
+    """Create the namespace of a new team."""
+
+    name: str
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CREATE, f"the namespace {self.name}")]
+
+    def effects(self) -> Sequence[Effect]:
+        return ()
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        manifest = {"apiVersion": "v1", "kind": NAMESPACES.kind, "metadata": {"name": self.name}}
+        with suppress(AlreadyExists):
+            await context.client.create(NAMESPACES, manifest)
+
+
+async def propose_grant(
+    client: Client, zone: StoredZone, request: GrantRequest, *, force: bool, creates_namespace: bool = False
+) -> Proposal:
+    """Propose to let a namespace publish names, and optionally to create it. Raises CommandError or KubeError."""
     require_writable(zone)
     request = replace(request, types=request.types or DEFAULT_TYPES)
     step = await _build_step(client, zone, request.namespace, _with_grant(zone, request), force=force)
     tenant = await Tenant.read(client, request.namespace)
-    warnings = list(_find_obstacles(zone, request, tenant))
+    steps: list[Step] = [step]
+    notes, warnings = list[str](), list[str]()
+    if tenant.is_missing and creates_namespace:
+        steps.insert(0, CreateNamespace(tenant.name))
+        notes.append(f"This also creates the namespace {tenant.name}.")
+    elif tenant.is_missing:
+        warnings.append(f"namespace {tenant.name} does not exist yet; the grant applies to whoever gets that namespace")
+    warnings += _find_evictions(zone, request, tenant)
     if step.is_empty:
-        return Proposal([step], notes=[f"Namespace {tenant.name} already has that grant."], warnings=warnings)
+        return Proposal(steps, notes=[f"Namespace {tenant.name} already has that grant.", *notes], warnings=warnings)
     warnings += _find_overlaps(zone, request, tenant)
-    return Proposal([step], notes=list(_explain(zone, request)), warnings=warnings)
+    return Proposal(steps, notes=[*_explain(zone, request), *notes], warnings=warnings)
 
 
 async def propose_grant_removal(client: Client, zone: StoredZone, request: GrantRequest, *, force: bool) -> Proposal:
@@ -213,10 +247,8 @@ def _advise_on_wider(access: Access) -> str:
     return "change that grant in the Zone's manifest, or evict the name"
 
 
-def _find_obstacles(zone: StoredZone, request: GrantRequest, tenant: Tenant) -> Iterator[str]:
-    """Yield what keeps the namespace from using its grant."""
-    if tenant.is_missing:
-        yield f"namespace {tenant.name} does not exist yet; the grant applies to whoever gets that namespace"
+def _find_evictions(zone: StoredZone, request: GrantRequest, tenant: Tenant) -> Iterator[str]:
+    """Yield the evictions that keep the namespace from using its grant."""
     for entry in evictions_of(zone):
         has_name = entry.name is None or any(each.has(entry.name) for each in request.names)
         if entry.namespace == tenant.name and has_name and entry.type in (None, *request.types):

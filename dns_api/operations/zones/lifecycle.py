@@ -194,11 +194,13 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
     classes = parse_each(parse_zone_class, listed)
 
     chosen = _choose_class(request, await _find_candidates(client, request, classes))
+    if chosen is None and has_choice and await has_role(client):
+        chosen = await _borrow_class(client, request, classes)
     if chosen is None:
         return await _build_with_new_class(client, request, classes)
     if message := _find_class_error(request, chosen):
         raise CommandError(message)
-    if request.dnssec and not _signs(chosen):
+    if request.dnssec and not signs(chosen):
         return _build_with_signed_copy(request, chosen)
     return _build(request, chosen.key, chosen.spec.provider)
 
@@ -237,6 +239,23 @@ async def _find_candidates(client: Client, request: ZoneRequest, classes: Sequen
     others = (each for each in views if each.domain == request.domain and each.key.name != request.zone_name)
     taken = {each.spec.zone_class_ref.resolve_key(each.key.namespace) for each in others}
     return [each for each in eligible if each in hosted or each.key not in taken]
+
+
+async def _borrow_class(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> ZoneClass | None:
+    """Return the class of another hosted zone, for a user of `dns-api up` who cannot create a class.
+
+    Suppose that the owner has created shop.example in the namespace `shop`, which generated a class for it. An admin of
+    `shop` then gets the same name servers for blog.example. A class that signs as requested comes first, then that of a
+    parent zone, and then the oldest.
+    """
+
+    def rank(zone_class: ZoneClass) -> tuple[bool, bool, object]:
+        is_parent = is_at_or_below(request.domain, zone_class.meta.annotations.get(DEDICATED_ANNOTATION, ""))
+        return signs(zone_class) != request.dnssec, not is_parent, zone_class.meta.creation_timestamp
+
+    labels = await read_namespace_labels(client, request.namespace)
+    usable = (each for each in classes if _has_real_name_servers(each) and _fits(each, request, labels))
+    return min(usable, key=rank, default=None)
 
 
 def _build(
@@ -431,6 +450,12 @@ async def read_namespace_labels(client: Client, namespace: str) -> Mapping[str, 
 
 def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: Mapping[str, str]) -> bool:
     """Return whether a class can be chosen for a user who did not name it."""
+    if DEDICATED_ANNOTATION in zone_class.meta.annotations and not _is_own_class(zone_class, request):
+        return False
+    return _fits(zone_class, request, namespace_labels)
+
+
+def _fits(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: Mapping[str, str]) -> bool:
     if zone_class.deleting or not _has_provider(zone_class, request) or _find_class_error(request, zone_class):
         return False
     if request.adopted_id and not _find_adoption_key(zone_class.spec.provider):
@@ -439,8 +464,6 @@ def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: 
         return False
     if request.provider is None and traits_of(zone_class.spec.provider.name).creates_zones is False:
         return False  # A provider that cannot create a zone is never the default.
-    if DEDICATED_ANNOTATION in zone_class.meta.annotations and not _is_own_class(zone_class, request):
-        return False
     (zone,) = _build(request, zone_class.key, zone_class.spec.provider)
     return evaluate_zone_grant(parse_zone(zone), zone_class, namespace_labels).accepted
 
@@ -455,7 +478,7 @@ def _is_own_class(generated: ZoneClass, request: ZoneRequest) -> bool:
 def _choose_class(request: ZoneRequest, candidates: Sequence[ZoneClass]) -> ZoneClass | None:
     """Return the only candidate, or with --dnssec the only one that signs. Raises CommandError if there are several."""
     if request.dnssec:
-        candidates = list(filter(_signs, candidates)) or candidates
+        candidates = list(filter(signs, candidates)) or candidates
     if len(candidates) > 1:
         names = ", ".join(f"{each.key} ({each.spec.provider.name})" for each in candidates)
         raise CommandError(
@@ -474,7 +497,7 @@ def _has_provider(zone_class: ZoneClass, request: ZoneRequest) -> bool:
     return request.provider is None or request.provider.name == zone_class.spec.provider.name
 
 
-def _signs(zone_class: ZoneClass) -> bool:
+def signs(zone_class: ZoneClass) -> bool:
     return bool(_parameters(zone_class).get("dnssec", {}).get("enabled"))
 
 
