@@ -50,7 +50,7 @@ async def find_refusals(session: Session) -> tuple[set[str], list[str]]:
     pending, seen, refusals = [("/", "")], {"/"}, []
 
     def check(request: str, status: int, page: str) -> None:
-        found = _REFUSAL.search(page)
+        found = None if "<h1>Diagnostics" in page else _REFUSAL.search(page)  # It says why it has skipped a check.
         if status in (401, 403, 404) or status >= 500 or found:
             refusals.append(f"{request}: {status} {page[found.start() - 60 : found.end() + 80] if found else ''}")
 
@@ -63,10 +63,10 @@ async def find_refusals(session: Session) -> tuple[set[str], list[str]]:
             if target and target not in seen and not _UNFOLLOWED.search(target):
                 seen.add(target)
                 pending.append((target, path))
-        for form in _FORM.finditer(page):
+        for form in (each for each in _FORM.finditer(page) if " required" not in each[0]):
             action, (fields,) = html.unescape(form[1]).removeprefix(root), FormParser(form[0]).forms
             for name, value in _BUTTON.findall(form[0]):
-                if name != "confirm" and " required" not in form[0] and not _UNFOLLOWED.search(action):
+                if name != "confirm" and not _UNFOLLOWED.search(action):
                     pressed = {name: html.unescape(value)} if name else {}
                     check(f"{name or 'button'} on {path}", *await session.send(action, fields | pressed))
     return seen, refusals
@@ -83,5 +83,5 @@ async def test_no_link_or_button_leads_to_a_refusal(
     else:
         wanted = TokenRequest(name, Role(who), zone=f"{namespace}/zone")
     visited, refusals = await find_refusals(await site.with_token(wanted))
-    assert refusals == []
+    assert not refusals, "\n".join(refusals)
     assert f"/zones/{namespace}/zone/keys" in visited
