@@ -82,7 +82,7 @@ async def require_write_access(request: Request, namespace: str) -> None:
 
 async def create_zone(request: Request) -> Page | Redirect:
     client, errors = request.cluster.client, dict[str, str]()
-    namespace = request.field("namespace") or request.cluster.namespace
+    namespace = request.field("namespace") or await _choose_namespace(request)
     if request.is_post and "back" not in request.form:
         with collect_errors(errors):
             return await _create_zones(request, namespace)
@@ -93,6 +93,15 @@ async def create_zone(request: Request) -> Page | Redirect:
     has_signing = any(map(lifecycle.signs, classes))
     shown = {"classes": [str(each.key) for each in classes], "default_namespace": namespace, "has_signing": has_signing}
     return Page("create_zone", errors=errors, **shown)
+
+
+async def _choose_namespace(request: Request) -> str:
+    """A user with roles in several namespaces may be an admin of only one."""
+    cluster = request.cluster
+    for namespace in (cluster.namespace, *cluster.other_namespaces) if cluster.other_namespaces else ():
+        if await is_permitted(cluster.client, Permission(ZONES.group, ZONES.plural, "create", namespace)):
+            return namespace
+    return cluster.namespace
 
 
 async def _create_zones(request: Request, namespace: str) -> Page | Redirect:

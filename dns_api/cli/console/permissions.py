@@ -13,12 +13,14 @@ from typing import Final
 from controllers.api.group import DNSSEC_NAMESPACE, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
+from controllers.api.zone_class import parse_zone_class
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import Cluster, dnssec_status
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.read.identity import Identity, read_identity
-from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.store import record_namespace
+from dns_api.operations.zones.lifecycle import suits_other_zones
 from dns_api.standalone.tokens import Role
 from lib.base import system
 from lib.kube.errors import Forbidden, KubeError, NotFound
@@ -151,7 +153,7 @@ async def _has_settings(cluster: Cluster) -> bool:
     if await cluster.highest_role() is None:
         return True
     with suppress(KubeError):
-        return bool(await cluster.list_visible(ZONE_CLASSES))
+        return any(map(suits_other_zones, parse_each(parse_zone_class, await cluster.list_visible(ZONE_CLASSES))))
     return False
 
 

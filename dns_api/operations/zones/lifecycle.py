@@ -489,6 +489,11 @@ def _choose_class(request: ZoneRequest, candidates: Sequence[ZoneClass]) -> Zone
     return candidates[0] if candidates else None
 
 
+def suits_other_zones(zone_class: ZoneClass) -> bool:
+    """Return False for the class that was generated for one catalog, or for one zone at another provider."""
+    return DEDICATED_ANNOTATION not in zone_class.meta.annotations or _has_real_name_servers(zone_class)
+
+
 def is_dedicated(zone_class: ZoneClass, domain: str) -> bool:
     return zone_class.meta.annotations.get(DEDICATED_ANNOTATION) == domain
 
