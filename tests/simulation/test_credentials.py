@@ -89,7 +89,8 @@ def test_key_gets_what_its_client_needs(cluster: Cluster, in_console: bool, monk
             text = page(cluster, f"{ZONE}/keys", {"name": client, "client": client, "names": "", "types": ""})
         else:
             text = run(cluster, f"key create {client} --zone {DOMAIN} -o {client} {'--dyndns' * (client == 'dyndns')}")
-        assert f"and types {','.join(SCOPES[client][1])} in {DOMAIN}" in text
+        types = f"types {','.join(SCOPES[client][1])}".replace("types *", "all types")
+        assert f"and {types} in {DOMAIN}" in text
     assert scopes(cluster) == SCOPES
 
 
