@@ -36,6 +36,16 @@ MAX_WEIGHT: Final = 255
 MAX_ID_CHARS: Final = 128
 MAX_VALUE_CHARS: Final = 253
 MAX_EXPECTED_STATUSES: Final = 16
+_PLAIN_MESSAGES: Final = {
+    "missing": "is required",
+    "int_parsing": "must be a whole number",
+    "greater_than_equal": "must be at least {ge}",
+    "less_than_equal": "must be at most {le}",
+    "too_long": "must have at most {max_length} entries",
+    "string_too_long": "must have at most {max_length} characters",
+    "string_pattern_mismatch": "has a character that is not allowed",
+}
+"""The words for each type of pydantic error."""
 _STATUS_SCHEMA: Final[dict[str, Any]] = {
     "type": "integer",
     "minimum": 200,
@@ -248,6 +258,8 @@ def parse_routing[RoutingT: Routing](model: type[RoutingT], payload: object) -> 
         if detail["type"] == "extra_forbidden":
             raise ValueError(f"{path}: is not supported by this provider") from error
         message = detail["msg"].removeprefix("Value error, ")
+        if plain := _PLAIN_MESSAGES.get(detail["type"]):
+            message = plain.format_map(detail.get("ctx", {}))
         raise ValueError(f"{path}: {message[:1].lower()}{message[1:]}") from error
 
 
@@ -383,7 +395,7 @@ def build_policy(record_type: RecordType, bodies: RecordBodies, routing: Routing
 
     declared = {*body, *(value for variant in variants for value in variant.values)}
     if repeated := [value for value in backups if value in declared]:
-        raise ValueError(f"{PATH}.backup: {repeated[0]} is already one of the RecordSet's values")
+        raise ValueError(f"{PATH}.backup: {repeated[0]} is already one of the values")
     if routing.health_check is not None:
         _check_health_check(routing.health_check, len(policy.values))
     elif backups:
@@ -469,7 +481,10 @@ def parse_health_check(text: str) -> HealthCheck:
         assert check.health_check is not None
         _check_health_check(check.health_check, value_count=0)
     except ValueError as error:
-        raise ValueError(str(error).removeprefix(f"{PATH}.healthCheck").lstrip(".: ")) from error
+        path, _, problem = str(error).removeprefix(f"{PATH}.healthCheck").partition(": ")
+        field = path.removeprefix(".").partition("[")[0]
+        typed = next((name for name, each in _URL_FIELDS.items() if each == field), field)
+        raise ValueError(f"{typed} {problem}".strip()) from error
     return check.health_check
 
 

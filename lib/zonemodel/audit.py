@@ -500,11 +500,11 @@ def _guess_typos(record: CheckedRecord, domain: str) -> Iterator[tuple[str, str]
     if _repeats_domain(record.name, domain):
         doubled = f"{domain}.{domain}"
         meant = record.name.removesuffix(doubled).removesuffix(".") or "@"
-        yield f"spec.name is relative to the zone, so this declares {record.name}", f'did you mean "{meant}"?'
+        yield f"the name is relative to the zone, so the full name is {record.name}", f'did you mean "{meant}"?'
     targets = record.targets
     if record.type == "CNAME" and targets and "." not in targets[0]:
         fix = f'did you mean "{targets[0]}.{domain}"?' if domain else "give the full name"
-        yield f'spec.cname.target is absolute, so "{targets[0]}" is a top-level domain', fix
+        yield f'the target is a full name, so "{targets[0]}" is a top-level domain', fix
     if repeated := next((each for each in targets if _repeats_domain(each, domain)), None):
         meant = repeated.removesuffix(f".{domain}")
         yield f"the target {repeated} repeats the domain, as if a trailing dot was missing", f'did you mean "{meant}"?'

@@ -202,7 +202,7 @@ def test_reverted_edit_at_the_provider_keeps_its_value(provider):
         assert "A 192.0.2.99" in user.run("zone history z0.test --name mq").stdout
         (event,) = (each for each in user.cluster.list(EVENTS) if each["reason"] == "OutsideEditReverted")
         assert ("192.0.2.99" in event["message"], ANCHOR in event["message"]) == (True, False)
-        assert "changed no RecordSet" in user.run(f"zone undo z0.test --revision {entry['number']}", code=1).stderr
+        assert "changed no record set" in user.run(f"zone undo z0.test --revision {entry['number']}", code=1).stderr
 
 
 def test_held_deletion_that_is_taken_back_with_other_values_is_no_edit_at_the_provider():

@@ -104,7 +104,7 @@ def delete_with_another_tool(cluster: Cluster) -> None:
 def test_undelete_takes_the_records_from_the_history_after_another_tool(child: Cluster) -> None:
     delete_with_another_tool(child)
     output = run(child, f"zone undelete {LAB}")
-    assert (output.count("warning"), "the history lacks rejected RecordSets" in output) == (1, True)
+    assert (output.count("warning"), "the history lacks rejected record sets" in output) == (1, True)
     assert (addresses(child, f"www.{LAB}"), addresses(child, f"old.{LAB}")) == ({"192.0.2.1"}, set())
 
 

@@ -11,13 +11,12 @@ from typing import Final
 from controllers.api.action import ACTION_ID
 from controllers.api.zone_history import RecordChange
 from controllers.api.zone_settings import SettingChange
-from dns_api.cli.console.changes import FIELD_MANAGER
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.pages import paginate, table_path
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Page, Redirect, Request
-from dns_api.cli.console.wording import person
+from dns_api.cli.console.wording import describe_means, person
 from dns_api.operations.change.diff import Row
 from dns_api.operations.change.result import done
 from dns_api.operations.history.entries import Entry, EntryFilter, compare_change, compare_revert, parse_moment
@@ -36,17 +35,6 @@ from lib.zonemodel.name import Fqdn
 _MAX_LISTED: Final = 5
 """How many record sets of a large action the list shows."""
 _PERIODS: Final = {"1d": "Last 24 hours", "7d": "Last 7 days", "30d": "Last 30 days", "all": "All time"}
-_MEANS: Final = {
-    FIELD_MANAGER: "in the console",
-    "dns-api-rollback": "by an undo or rollback",
-    "dns-api-replace": "by replacing an address",
-    "dns-api-evict": "by an eviction",
-    "dns-api-move": "by a move",
-    "dns-api-zone": "by a change to the zone",
-    "dns-api-apply": "with a manifest",
-    "dns-api-up": "with the configuration file",
-}
-"""By field manager."""
 
 
 async def history(request: Request) -> Page:
@@ -97,7 +85,7 @@ def _name_author(entry: Entry, *, knows_users: bool) -> tuple[str, str]:
     """
     writes: list[RecordChange | SettingChange] = [*entry.steps, *entry.settings]
     program = next((each.author for each in writes if each.author), "")
-    means = _MEANS.get(program, "with the command" if program.startswith("dns-api") else f"with {program}")
+    means = describe_means(program)
     if user := next((each.user for each in writes if each.user), ""):
         return person(user), means if program else ""
     if entry.is_manual and program.startswith("dns-api"):

@@ -13,6 +13,7 @@ from controllers.api.reverse import PtrChoice
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.routing import read_routing_form, routing_form
 from dns_api.operations.change.records import ADDRESSES, Change
+from dns_api.operations.input.pasted import split_values
 from dns_api.operations.input.routing import RoutingEdit
 from dns_api.operations.input.values import (
     ALIAS,
@@ -76,7 +77,7 @@ def replacing_types(old: Record | None) -> Sequence[RecordType]:
 
 
 def value_lines(form: Mapping[str, str]) -> list[str]:
-    return [line.strip() for line in form.get("values", "").split("\n") if line.strip()]
+    return split_values(form["type"].strip().upper(), form.get("values", ""))
 
 
 def _parse_name(form: Mapping[str, str], zone: StoredZone, existing: Record | None) -> OwnerName:
@@ -118,6 +119,8 @@ def parse_fields(
         return None
     if proxied and existing and ttl == existing.ttl:
         ttl = None  # The form was filled in with this TTL, so the user has not asked for a fixed TTL.
+    elif ttl is None and existing and existing.ttl and not proxied:
+        ttl = default_ttl_s  # The user has cleared the field.
     return RecordFields(name, kind, value_lines(form), ttl, form.get("comment"), read_routing_form(form), ptr, proxied)
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from controllers.api.routing import HealthCheck, format_health_check
-from dns_api.operations.input.routing import NO_EDIT, RoutingEdit, Spec, listed_values, routing_of
+from dns_api.operations.input.routing import NO_EDIT, Member, RoutingEdit, Spec, listed_values, routing_of
 from dns_api.operations.output.manifests import dump_yaml
 
 
@@ -19,10 +19,17 @@ def routing_form(spec: Spec) -> dict[str, str]:
     form["backup"] = "\n".join(rest.pop("backup", ()))
     members = rest.get("weighted", ())
     if all(listed_values(each) and each.keys() <= {"id", "weight", "value", "values"} for each in members):
-        lines = (f"{each['id']}={','.join(listed_values(each))}={each.get('weight')}" for each in members)
-        form["weights"] = "\n".join(lines)
+        form["weights"] = "\n".join(_format_weight(each, members) for each in members)
         rest.pop("weighted", None)
     return form | {"routing": dump_yaml([rest]).removeprefix("---\n") if rest else ""}
+
+
+def _format_weight(member: Member, members: Sequence[Member]) -> str:
+    """Leave out an ID that repeats the values, unless the short form would also select another member."""
+    values = listed_values(member)
+    line = f"{','.join(values)}={member.get('weight')}"
+    is_unique = sum(listed_values(each) == values for each in members) == 1
+    return line if is_unique and member["id"] == ",".join(values) else f"{member['id']}={line}"
 
 
 def read_routing_form(form: Mapping[str, str]) -> RoutingEdit:

@@ -23,10 +23,11 @@ from dns_api.cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zon
 from dns_api.cli.console.permissions import PermissionCache, Permissions, describe_refusal
 from dns_api.cli.console.proxy import Proxy, has_user_headers
 from dns_api.cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, matches
-from dns_api.cli.console.wording import in_words, person, prose, subject_name, without_reason
+from dns_api.cli.console.wording import in_unicode, in_words, person, prose, subject_name, without_reason
 from dns_api.operations.change.setting import SOA_SETTINGS
 from dns_api.operations.diagnose.doctor.storage import find_storage_problem
 from dns_api.operations.diagnose.health import PROVIDER_OFF
+from dns_api.operations.input.pasted import normalize_pasted
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.read.moves import is_moving
 from dns_api.operations.read.objects import StoredZone, parse_conditions
@@ -142,7 +143,9 @@ def _load_templates() -> jinja2.Environment:
         loader=jinja2.PackageLoader("dns_api.cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
     )
     templates.filters |= {"plural": pluralize}
-    templates.filters |= {each.__name__: each for each in (prose, in_words, person, subject_name, without_reason)}
+    templates.filters |= {
+        each.__name__: each for each in (prose, in_unicode, in_words, person, subject_name, without_reason)
+    }
     functions = (
         dnssec_status,
         is_secondary_or_catalog,
@@ -363,7 +366,7 @@ async def _read_form(request: web.Request) -> dict[str, str]:
         fields = decode_form(content)
     except DocumentError as error:
         raise web.HTTPBadRequest(text=f"The form {error}.") from error
-    return {name: value.replace("\r\n", "\n") for name, value in fields.items()}
+    return {name: normalize_pasted(value) for name, value in fields.items()}
 
 
 async def _add_headers(_: web.Request, response: web.StreamResponse) -> None:

@@ -33,6 +33,7 @@ from dns_api.operations.input.values import ALIAS, InputError, Ttl, alias_target
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.ordering import name_order
+from dns_api.operations.output.unicode_names import to_unicode
 from dns_api.operations.read.apex import ApexRecord, list_apex_records
 from dns_api.operations.read.glue import glue_of, read_zone_class
 from dns_api.operations.read.objects import StoredZone
@@ -532,7 +533,7 @@ def _record_rows(
 def _annotated_values(record: Record) -> tuple[str, ...]:
     first, *others = *record.answer_lines, *record.routing_lines, *record.health_lines
     choice = "" if record.ptr_choice == PtrChoice.AUTO else f"PTR: {record.ptr_choice}"
-    if note := "; ".join(filter(None, (choice, record.comment))):
+    if note := "; ".join(filter(None, (to_unicode(record.fqdn), choice, record.comment))):
         first += f"  ; {escape_line(note)}"
     return first, *others
 

@@ -15,6 +15,7 @@ from dns_api.cli.write_flags import CommonFlags, print_table
 from dns_api.operations.diagnose.health import Health, read_health
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.ordering import zone_order
+from dns_api.operations.output.unicode_names import to_unicode
 from dns_api.operations.read.moves import describe_move, is_moving
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.orphans import tracked_places
@@ -34,6 +35,7 @@ _COLUMNS: Final = {
     "status": "STATUS",
     "name": "ZONE",
     "serverGroup": "SERVER GROUP",
+    "unicodeDomain": "UNICODE",
 }
 """The heading of each field in the table of `zone list`."""
 
@@ -89,6 +91,7 @@ def _zone_row(zone: StoredZone, record_count: int, health: Health) -> dict[str, 
         "dnssec": dnssec_status(zone.manifest).get("phase"),
         "status": health.zone_status(zone),
         "serverGroup": server_group_of(zone) or None,
+        "unicodeDomain": to_unicode(zone.domain) or None,
     }
 
 
@@ -98,6 +101,8 @@ def _zone_table(rows: Sequence[Mapping[str, object]], *, has_shared: bool) -> li
     has_views = len({row["domain"] for row in rows}) < len(rows) or any(row["serverGroup"] for row in rows)
     if not has_views:
         del columns["name"], columns["serverGroup"]
+    if not any(row["unicodeDomain"] for row in rows):
+        del columns["unicodeDomain"]
     has_namespaces = has_shared or len({row["namespace"] for row in rows}) > 1
     if not has_namespaces:
         del columns["namespace"]

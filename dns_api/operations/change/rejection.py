@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from dns_api.operations.input.routing import explain_routing_error
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import parse_causes
 from dns_api.operations.read.store import Record
@@ -43,6 +44,8 @@ def explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
     # A Provider's rule is reported for the whole spec, but the rule's own message can name a field.
     if path == "spec" and (rule := re.search(r"\((spec\.[\w.]+): (.*)\)$", message)):
         path, message = rule.groups()
+    if about_routing := explain_routing_error(message) or explain_routing_error(f"{path}: {message}"):
+        return about_routing
     step = re.match(r"spec\.(\w+)", path)
     if step is None or step[1] not in _SUBJECTS:
         return "", f"{path}: {message}" if path else message

@@ -45,7 +45,7 @@ def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
     if reason == Reason.PROVIDER_CHANGE_PENDING and has_frozen_names(obj):
         confirm = f"dns-api zone confirm {ObjectKey.parse(obj)}"
         return f"If the records must stay, change spec.sources as described. To delete them, run `{confirm}`."
-    if reason == Reason.PROVIDER_UNAVAILABLE and _has_failed_transfer(obj):
+    if reason in (Reason.PROVIDER_UNAVAILABLE, Reason.PROVIDER_ACCESS_DENIED) and _has_failed_transfer(obj):
         change = f"dns-api zone set {ObjectKey.parse(obj)} --primary ADDRESS"
         return f"Check that the primary runs and allows the transfer, or change its address or key with `{change}`."
     if reason == Reason.NOT_ALLOWED_BY_ZONE and (advice := _advise_on_refusal(obj)):

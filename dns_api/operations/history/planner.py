@@ -114,9 +114,11 @@ class Planner:
         if self._targets[key].is_waiting and not disabled:
             self._create(key, target)
         elif holder == key:
-            self.skip(None, target, "its RecordSet is still being deleted; try again when it is gone")
+            self.skip(None, target, "it is still being deleted; try again when it is gone")
         elif holder:
-            self.skip(None, target, f"RecordSet {holder} now holds this name")
+            kind = next(kind for kind, each in self._holders[target["name"]].items() if each == holder)
+            where = "" if holder.namespace == key.namespace else f" of namespace {holder.namespace}"
+            self.skip(None, target, f"the name now has another {kind} record{where}; delete that first")
         elif disabled:
             self._update(disabled, target, self._targets[key])
         elif successor and successor.namespace == key.namespace and not is_kept:

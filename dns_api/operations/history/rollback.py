@@ -178,7 +178,7 @@ async def plan_restoration(
         elif name.namespace in present.readable:
             planner.restore(name, target)
         else:
-            reason = f"you cannot read RecordSets in namespace {name.namespace}"
+            reason = f"you cannot read the records in namespace {name.namespace}"
             planner.skip(content_of(history.items.get(name)), target.content, reason)
     changes, unkeyed = await _give_up_forbidden_keys(client, planner.finish())
 

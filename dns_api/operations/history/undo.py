@@ -127,7 +127,7 @@ def _select_revision(key: ObjectKey, revision: int, history: History) -> Sequenc
     if manual := [each for each in around if each.is_manual and each.action == stored.action]:
         return manual
     if stored.reverts:
-        problem = f"revision {revision} of Zone {key} has reverted an edit at the provider, and changed no RecordSet"
+        problem = f"revision {revision} of Zone {key} has reverted an edit at the provider, and changed no record set"
         raise CommandError(problem, "to get those values back, add them to the record")
     source = next((each.source for each in stored.changes if each.source), "dns-api")
     fix = "change the records where they come from, or they would return"

@@ -46,7 +46,7 @@ from lib.zonemodel.rrset import ZoneData
 
 _SIGNER_CODES: Final = frozenset(each.code for each in SIGNER_TYPES.values())
 _SOA_CODE: Final = 6
-_NOT_AT_PRIMARY: Final = "is not at the primary, but has a RecordSet here"
+_NOT_AT_PRIMARY: Final = "is not at the primary, but is stored here"
 _SIGNED: Final = (
     "the primary's DNSSEC signatures; resolvers reject the zone unless you first remove its DS records, "
     "or run `dns-api dnssec import` and `dns-api dnssec enable`"

@@ -299,7 +299,7 @@ class _Importer:
         if owner == APEX and rrset.rdtype in (rdtype.SOA, rdtype.NS):
             return None
         if kind is None:
-            detail = "a RecordSet cannot declare obsolete or signer-generated records"
+            detail = "the type is obsolete, or is generated when a zone is signed"
             self._skip(owner, type_name(rrset.rdtype), SkipReason.TYPE, detail)
             return None
         try:

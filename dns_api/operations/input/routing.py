@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -32,6 +33,18 @@ Member = dict[str, Any]
 OFF: Final = "off"
 POLICIES: Final = ("weighted", "failover", "latency", "geolocation", "multivalue")
 WEIGHT_SYNTAX: Final = "VALUE=WEIGHT, ID=WEIGHT or ID=VALUE[,VALUE]=WEIGHT"
+_SUBJECTS: Final = {
+    "": ("routing", "routing"),
+    "backup": ("backup", "the backup"),
+    "healthCheck": ("health_check", "the health check"),
+    "weighted": ("weights", "the list of weights"),
+    "weighted.weight": ("weights", "a weight"),
+    "weighted.id": ("weights", "the name before a weight"),
+    "weighted.value": ("weights", "a weighted value"),
+    "weighted.values": ("weights", "the list of a weight's values"),
+}
+"""For each field of `options.routing`: the input field to show an error at, and the term to use in the message."""
+_ROUTING_ERROR: Final = re.compile(r"(?:spec\.)?options\.routing\.?([\w.\[\]]*):? (.*)", re.DOTALL)
 _NOTABLE_STATES: Final = {
     HealthState.UNHEALTHY: "unhealthy",
     HealthState.UNKNOWN: "of unknown health",
@@ -92,6 +105,8 @@ def edit_routing(kind: RecordType, old: Spec | None, body: Spec, edit: RoutingEd
                 kind, routing, set(body_values(kind, RecordBodies.model_validate(old))) - set(values)
             )
         routing = {name: each for name, each in (routing | _edited_fields(kind, routing, edit)).items() if each}
+        if "backup" in routing and "healthCheck" not in routing:
+            raise InputError("backup", "a backup needs a health check", "add one, or remove the backup")
         if _is_portable(routing):  # The provider checks the rest.
             build_policy(kind, bodies, parse_routing(WeightedRouting, routing))
     except UnmatchedValueError as error:
@@ -100,8 +115,20 @@ def edit_routing(kind: RecordType, old: Spec | None, body: Spec, edit: RoutingEd
         problem = f"{error.value} has a weight but is not one of the values"
         raise InputError("weights", problem, "remove its weight, or add the value") from error
     except ValueError as error:
-        raise InputError("routing", str(error).removeprefix("options.").partition("; ")[0]) from error
+        raise InputError(*explain_routing_error(str(error).partition("; ")[0]) or ("routing", str(error))) from error
     return routing
+
+
+def explain_routing_error(message: str) -> tuple[str, str] | None:
+    """Return the input field and the words for a message that starts with a path in `options.routing`, or else None."""
+    found = _ROUTING_ERROR.fullmatch(message)
+    if found is None:
+        return None
+    path, problem = found.groups()
+    # The other policies are typed as YAML, so the user knows their paths.
+    field, subject = _SUBJECTS.get(re.sub(r"\[\d+\]", "", path), ("routing", f"the routing policy's {path}"))
+    is_predicate = problem.startswith(("must ", "is ", "has ", "can ", "requires "))
+    return field, f"{subject} {problem}" if is_predicate else problem
 
 
 def _parse_replacement(text: str) -> dict[str, Any]:
@@ -144,7 +171,7 @@ def _edited_fields(kind: RecordType, routing: Mapping[str, Any], edit: RoutingEd
             fields["healthCheck"] = dump_compact(parse_health_check(edit.health_check))
     if edit.backup is not None:
         with _blaming("backup"):
-            fields["backup"] = [_parse_value(kind, each, "backup") for each in edit.backup if each != OFF]
+            fields["backup"] = [_parse_value(kind, each, "a backup") for each in edit.backup if each != OFF]
     if edit.weights is not None:
         members = [] if OFF in edit.weights else list(routing.get("weighted") or ())
         for text in edit.weights:
@@ -154,8 +181,11 @@ def _edited_fields(kind: RecordType, routing: Mapping[str, Any], edit: RoutingEd
     return fields
 
 
-def _parse_value(kind: RecordType, text: str, field: str) -> str:
-    return canonical_value(kind, text.strip().lower().removesuffix("."), field)
+def _parse_value(kind: RecordType, text: str, subject: str) -> str:
+    try:
+        return canonical_value(kind, text.strip().lower().removesuffix("."), subject)
+    except ValueError as error:
+        raise ValueError(str(error).replace(": ", " ", 1)) from error
 
 
 def _with_weight(kind: RecordType, members: Sequence[Member], text: str) -> list[Member]:
@@ -167,7 +197,7 @@ def _with_weight(kind: RecordType, members: Sequence[Member], text: str) -> list
     existing = next((each for each in members if each["id"] == (name or subject)), None)
     if existing is not None and not has_values:
         return _put_member(members, existing, existing | {"weight": int(weight)})
-    values = [_parse_value(kind, each, "weight") for each in listed.split(",")]
+    values = [_parse_value(kind, each, "a weighted value") for each in listed.split(",")]
     if not has_values:
         existing = next((each for each in members if listed_values(each) == values), None)
     member = existing or {"id": name or ",".join(values)}

@@ -12,6 +12,7 @@ import dns.exception
 import dns.name
 import idna
 
+from dns_api.operations.input.pasted import unwrap_value
 from dns_api.operations.output.errors import CommandError
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.classless import reverse_zones
@@ -146,6 +147,7 @@ def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
     """Convert one record to wire format. TXT needs no quotes, and a target without any dot is relative to `domain`."""
     example = EXAMPLES.get(kind, "")
     try:
+        text = unwrap_value(kind, text)
         if kind in TEXT_TYPES:
             return parse_text(text)
         if text.startswith("\\# "):
@@ -156,7 +158,9 @@ def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
         fields = [*before, _absolute_target(target, domain), *after] if target else [text.strip()]
         return parse_rdata(kind.code, " ".join(fields), dns.name.root)
     except (ValueError, InputError) as error:
-        hint = f"write it like {example!r}" if example else "use zone file syntax"
+        hint = f"write it like {example!r}" if example else "write it as in a zone file"
+        if kind in TEXT_TYPES:
+            hint = 'write plain text, or strings in quotes such as "v=DKIM1; " "p=MIIB"'
         raise InputError("values", f"invalid {kind} value {text!r} ({str(error).rstrip('.')}); {hint}") from error
 
 
@@ -180,7 +184,7 @@ def format_as_typed(kind: str, value: str) -> str:
     with suppress(ValueError):
         rdata = parse_text(value)
         text = join_strings(rdata).decode()
-        if text and text == text.strip() and text.isprintable() and parse_text(text) == rdata:
+        if text and text == text.strip() and text.isprintable() and parse_text(unwrap_value(kind, text)) == rdata:
             return text
     return unescape_letters(value)
 

@@ -193,7 +193,7 @@ async def propose_cancellation(client: Client, zone: StoredZone, namespace: str)
 def _describe_gap(removed: RemovedRecords) -> list[str]:
     problem = "the zone's history does not cover the whole deletion, so records that are already gone may not return"
     if removed.is_complete and removed.is_from_history:
-        problem = "the history lacks rejected RecordSets and tenants' unpublished ones, so those do not return if they are deleted"
+        problem = "the history lacks rejected record sets and tenants' unpublished ones, so those do not return if they are deleted"
     elif removed.is_complete:
         return []
     return [f"{problem}; {_USE_BACKUP}"]

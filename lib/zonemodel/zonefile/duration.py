@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+import dns.exception
 import dns.name
 import dns.tokenizer
 import dns.ttl
@@ -29,6 +30,13 @@ class BoundedTokenizer(dns.tokenizer.Tokenizer):
             raise dns.ttl.BadTTL
         self.unget(token)
         return super().get_ttl()
+
+    def get_eol_as_token(self) -> dns.tokenizer.Token:
+        """Report surplus text without the token numbers that dnspython's message has."""
+        token = self.get()
+        if not token.is_eol_or_eof():
+            raise dns.exception.SyntaxError(f'unexpected "{token.value}" after the value')  # type: ignore[no-untyped-call]
+        return token
 
     def as_name(
         self,

@@ -30,7 +30,6 @@ NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or ad
 TIME_STAMP: Final = re.compile(r"\[(?:AGE|Aging):\d+\]", re.IGNORECASE)
 """What Windows DNS writes before the TTL of a dynamic record, for its own removal of stale records."""
 _MAX_QUOTED_LENGTH: Final = 100
-_TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _RAW_OCTET: Final = re.compile(r"\\\\|\\?([\udc80-\udcff])")
 _RDATA_SYNTAX: Final = {
@@ -86,8 +85,6 @@ def describe_error(error: Exception) -> str:
     if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
         return f"a name {NO_ORIGIN}"
     text = " ".join((str(error) or error.__doc__ or type(error).__name__).split()).rstrip(".")
-    if trailing := _TRAILING_TOKEN.fullmatch(text):
-        return f"unexpected trailing token {trailing[1]}"
     return text[0].lower() + text[1:] if text[1:2].islower() else text
 
 

@@ -26,10 +26,22 @@ const TYPES = {
       ["Tag", { value: "issue", list: "caa-tags" }],
       ["Value", { placeholder: "letsencrypt.org" }],
     ],
+    // An empty value forbids all issuers, so the field takes one only if it is stored, or is entered as "".
+    mayBeEmpty: true,
     // Escape sequences are shown as they are stored, so only bare quotes need one.
     format: ([flags, tag, value]) => `${flags} ${tag} "${value.replace(/\\.|"/g, (text) => (text === '"' ? '\\"' : text))}"`,
   },
 };
+
+// A line of a zone file, with the further lines in its parentheses.
+const WHOLE_RECORD = /^([^\s"(;]+)\s+(?:(\d+)\s+)?IN\s+([A-Z]+)\s+(\S[^]*)$/;
+
+/** Return the fields of each line, or undefined for a line that does not fit them. */
+function parseLines(text, { pattern, fields }) {
+  const lines = text.split("\n").map((line) => line.trim()).filter(Boolean);
+  const fits = (values) => values?.every((value, index) => fields[index][1].type !== "number" || /^\d+$/.test(value));
+  return lines.map((line) => line.match(pattern)?.slice(1)).map((values) => (fits(values) ? values : undefined));
+}
 
 function addValueFields(area, type) {
   const editor = element("div", { id: "value-fields", role: "group", "aria-label": "Values" });
@@ -37,18 +49,37 @@ function addValueFields(area, type) {
   function save() {
     const format = TYPES[type.value].format ?? ((values) => values.join(" "));
     const rows = $$(".row", editor).map((row) => $$("input", row));
-    const filled = rows.filter((inputs) => inputs.at(-1).value.trim());
+    const filled = rows.filter((inputs) => inputs.at(-1).value.trim() || !inputs.at(-1).required);
     area.value = filled.map((inputs) => format(inputs.map((input) => input.value.trim()))).join("\n");
+  }
+
+  function fillRow(row, values) {
+    const inputs = $$("input", row);
+    inputs.forEach((input, index) => (input.value = values[index]));
+    inputs.at(-1).required = values.at(-1) !== "";
+  }
+
+  /** Spread whole values, such as `10 mail.example.com`, over the fields and further rows. Return whether `text` has such. */
+  function spread(input, text) {
+    const [known, row] = [TYPES[type.value], input.closest(".row")];
+    const inputs = $$("input", row);
+    const isQuoted = known.mayBeEmpty && input === inputs.at(-1) && /^".*"$/.test(text.trim());
+    const parsed = isQuoted ? [[...inputs.slice(0, -1).map((each) => each.value), text.trim().slice(1, -1)]] : parseLines(text, known);
+    if (!parsed.length || !parsed.every(Boolean)) return false;
+    fillRow(row, parsed[0]);
+    row.after(...parsed.slice(1).map((values) => buildRow(known.fields, values)));
+    editor.dispatchEvent(new Event("input", { bubbles: true }));
+    return true;
   }
 
   function buildRow(fields, values) {
     const labels = fields.map(([label, attributes], index) => {
       const input = element("input", { ...attributes, required: "", spellcheck: "false", autocapitalize: "off", "aria-describedby": "values-hint" });
-      if (values) input.value = values[index];
       return element("label", { class: index === fields.length - 1 ? "grow" : "short" }, label, input);
     });
     const remove = element("button", { type: "button", class: "quiet" }, "Remove");
     const row = element("div", { class: "row" }, ...labels, remove);
+    if (values) fillRow(row, values);
     remove.addEventListener("click", () => {
       row.remove();
       editor.dispatchEvent(new Event("input", { bubbles: true }));
@@ -59,8 +90,7 @@ function addValueFields(area, type) {
 
   function render() {
     const known = TYPES[type.value];
-    const lines = area.value.split("\n").map((line) => line.trim()).filter(Boolean);
-    const parsed = lines.map((line) => line.match(known?.pattern)?.slice(1));
+    const parsed = known ? parseLines(area.value, known) : [];
     // Text that does not fit the fields stays in the text area, so that nothing is lost.
     const useFields = Boolean(known) && parsed.every(Boolean);
     area.hidden = useFields;
@@ -79,7 +109,13 @@ function addValueFields(area, type) {
 
   const tags = ["issue", "issuewild", "iodef"].map((value) => element("option", { value }));
   area.after(editor, element("datalist", { id: "caa-tags" }, ...tags));
-  editor.addEventListener("input", save);
+  editor.addEventListener("input", ({ target }) => {
+    if (target.value) target.required = true; // Clearing the field again must not forbid all issuers.
+    save();
+  });
+  // A field for a number would drop the pasted letters, and any field would join the pasted lines.
+  editor.addEventListener("paste", (event) => spread(event.target, event.clipboardData.getData("text")) && event.preventDefault());
+  editor.addEventListener("change", ({ target }) => spread(target, target.value));
   return render;
 }
 
@@ -111,6 +147,19 @@ function describer(form) {
   };
 }
 
+/** Fill a new record's form from one pasted line of a zone file, such as the file that a DKIM key generator writes. */
+function pasteRecord(form, text) {
+  const [, name, ttl, type, value] = text.trim().match(WHOLE_RECORD) ?? [];
+  const isKnown = [...($("#type", form).options ?? [])].some((option) => option.value === type);
+  const isNew = !$("[name=key], [name=override]", form) && !$("#values", form).value;
+  if (!isKnown || !isNew || /\n\S*\s+(\d+\s+)?IN\s/.test(value)) return false;
+  $("#name", form).value ||= name;
+  $("#ttl", form).value ||= ttl ?? "";
+  $("#type", form).value = type;
+  $("#values", form).value = value;
+  return true;
+}
+
 export function enhanceRecordForm(form) {
   if (!form) return;
   const [area, type] = [$("#values", form), $("#type", form)];
@@ -132,6 +181,13 @@ export function enhanceRecordForm(form) {
     render();
     area.dispatchEvent(new Event("input", { bubbles: true }));
     $("button.primary", form).focus();
+  });
+  form.addEventListener("paste", (event) => {
+    if (!event.target.closest("#name, #values, #value-fields") || event.defaultPrevented) return;
+    if (!pasteRecord(form, event.clipboardData.getData("text"))) return;
+    event.preventDefault();
+    render();
+    area.dispatchEvent(new Event("input", { bubbles: true }));
   });
   followProxySwitch(form);
   render();

@@ -20,7 +20,8 @@ function show() {
     all.indeterminate = !all.checked && selected.size > 0;
   }
   $("#selection").hidden = !selected.size;
-  const text = `${selected.size.toLocaleString()} selected`;
+  const hidden = selected.size - boxes().filter((box) => box.checked).length;
+  const text = `${selected.size.toLocaleString()} selected${hidden ? `, ${hidden.toLocaleString()} not shown` : ""}`;
   if ($("#selected").textContent !== text) $("#selected").textContent = text;
 }
 

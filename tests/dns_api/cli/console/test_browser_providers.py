@@ -19,11 +19,14 @@ from lib.base.http_server import HttpListener
 from lib.kube.client import Client
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, Bind
+from tests.controllers.providers.rfc2136.servers import SECRET as TSIG_SECRET
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, runtime_credentials
 from tests.dns_api.cli.command import Cli
 from tests.dns_api.cli.console.browser import TIMEOUT_MS, User, browser, on_each_screen, page, screen
 from tests.product.run import Products
+from tests.support.name_servers import HOST
 from tools.polling import poll_until
 
 __all__ = ["browser", "page", "screen"]
@@ -60,14 +63,22 @@ async def site(
         up = await asyncio.to_thread(stack.enter_context, running)
         cli = Cli({"KUBECONFIG": str(up.kubeconfig), "CLOUDFLARE_API_TOKEN": TOKEN, **environment})
         servers = ["--name-server=ns.example.net"] if provider == "hosted" else []
+        if provider == "rfc2136":
+            bind = Bind(tmp_path_factory.mktemp("bind"))
+            stack.callback(bind.stop)
+            await asyncio.to_thread(bind.add_zone, DOMAIN)
+            (bind.folder / "key").write_text(f"{ALGORITHM}:{KEY_NAME}:{TSIG_SECRET}\n")
+            servers = [f"--primary={HOST}:{bind.port}", f"--tsig-keys={bind.folder / 'key'}"]
         await asyncio.to_thread(cli.ok, "zone", "create", DOMAIN, f"--provider={provider}", *servers)
 
         def addresses() -> set[str]:
+            if provider == "rfc2136":
+                return {value for _, kind, _, value in bind.records(DOMAIN) if kind == "A"}
             if provider == "hosted":
                 return {
                     line.split()[-1]
                     for line in cli.run("zone", "export", DOMAIN).stdout.splitlines()
-                    if " IN A " in line
+                    if " IN A " in line and not line.startswith(";")
                 }
             if provider == "cloudflare":
                 records = [each for zone in list(cloudflare.state.records.values()) for each in list(zone.values())]
@@ -90,7 +101,8 @@ async def site(
 
 
 @pytest.mark.parametrize(
-    ("provider", "screen"), [("hosted", "desktop"), ("route53", "phone"), ("cloudflare", "desktop")]
+    ("provider", "screen"),
+    [("hosted", "desktop"), ("route53", "phone"), ("cloudflare", "desktop"), ("rfc2136", "desktop")],
 )
 async def test_table_import_and_undo(site: Site, screen: str) -> None:
     user = site.user
@@ -107,12 +119,14 @@ async def test_table_import_and_undo(site: Site, screen: str) -> None:
     await site.publishes("192.0.2.1")
 
     await user.click("Import")
-    await user.fill(text="a 300 A 192.0.2.3\nb 300 A 192.0.2.4\n")
+    await user.fill(text="a 300 A 192.0.2.3\nb 300 A 192.0.2.4\n; disabled: c 300 IN A 192.0.2.5\n")
     await user.click("Preview", "Apply")
     await site.publishes("192.0.2.1", "192.0.2.3", "192.0.2.4")
-    await expect(user.page.locator("tr.changed")).to_have_count(2, timeout=TIMEOUT_MS)
+    await expect(user.page.locator("tr.changed")).to_have_count(3, timeout=TIMEOUT_MS)
+    await user.sees("192.0.2.5", "tr.disabled")
     await user.click("Undo", "Undo")
     await site.publishes("192.0.2.1")
+    await expect(user.page.locator("tr.disabled")).to_have_count(0, timeout=TIMEOUT_MS)
 
     await user.click("Disable www A", "Disable")
     await site.publishes()

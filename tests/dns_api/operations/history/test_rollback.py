@@ -98,8 +98,18 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
         ([DELETION], [], [OF_ANOTHER_ZONE], ["create own/a-1"]),
         ([DELETION], [], [record_set("a", OLD, DELETING)], ["create own/a-1"]),
         # Another RecordSet has the name now.
-        ([DELETION], [record_set("b", NEW)], [], ["skip www.z.test A: RecordSet own/b now holds this name"]),
-        ([DELETION], [record_set("b", ALIAS)], [], ["skip www.z.test A: RecordSet own/b now holds this name"]),
+        (
+            [DELETION],
+            [record_set("b", NEW)],
+            [],
+            ["skip www.z.test A: the name now has another A record; delete that first"],
+        ),
+        (
+            [DELETION],
+            [record_set("b", ALIAS)],
+            [],
+            ["skip www.z.test A: the name now has another CNAME record; delete that first"],
+        ),
         ([DELETION], [record_set("b", TEXT)], [], ["create own/a"]),
         ([DELETION], [record_set("b", NEW, INCLUDED)], [], ["create own/a"]),
         ([DELETION, change("b", None, NEW)], [record_set("b", NEW)], [], ["change own/b"]),
@@ -119,7 +129,7 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
             [change("a", NEW, OLD)],
             [record_set("a", OLD, DELETING)],
             [],
-            ["skip www.z.test A: its RecordSet is still being deleted; try again when it is gone"],
+            ["skip www.z.test A: it is still being deleted; try again when it is gone"],
         ),
     ],
 )
@@ -168,7 +178,10 @@ async def test_namespaces_that_cannot_be_read_or_restored_are_left(api: FakeApi,
     refuse(api, "GET", "namespaces/hidden")
     refuse(api, "GET", "providers")
     plan = await propose_rollback(Reader(client, "own"), KEY, 1)
-    assert describe(plan) == ["create intact/a", "skip hidden.z.test A: you cannot read RecordSets in namespace hidden"]
+    assert describe(plan) == [
+        "create intact/a",
+        "skip hidden.z.test A: you cannot read the records in namespace hidden",
+    ]
     assert [each.split()[1] for each in plan.warnings] == ["trimmed"]
 
 

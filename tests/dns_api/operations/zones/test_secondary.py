@@ -145,7 +145,7 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
     assert (await run("zone convert z --dry-run")).splitlines() == [
         "~ www.z.test A stays 60 192.0.2.1",
         "+ staged.z.test 60 A 192.0.2.1",
-        "~ staged.z.test A is not at the primary, but has a RecordSet here",
+        "~ staged.z.test A is not at the primary, but is stored here",
         "The zone stops following its primary server, and keeps answering throughout.",
         "The age of the copy is unknown. The conversion first transfers any newer zone.",
         "would save the SOA and NS settings of z.test, would convert z.test to a primary zone",

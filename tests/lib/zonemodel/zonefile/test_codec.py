@@ -238,7 +238,7 @@ INVALID_ZONES = [
     (HEAD + "a SOA ns hostmaster 2 2 3 4 5", 4, "second SOA record at a.example.com. is not allowed"),
     (HEAD + "a CNAME b\n\na CNAME c", 6, "second CNAME record at a.example.com. is not allowed; the first is at zone"),
     (HEAD + "a A 192.0.2", 4, "'a A 192.0.2' (text input is malformed); expected one IPv4 address such as 192.0.2.1"),
-    (HEAD + "a A 192.0.2.1 x", 4, '(unexpected trailing token "x"); expected one IPv4'),
+    (HEAD + "a A 192.0.2.1 x", 4, '(unexpected "x" after the value); expected one IPv4'),
     (HEAD + "a A", 4, "expected one IPv4"),
     (HEAD + "a", 4, "no record type in 'a'; expected [TTL] [IN] TYPE DATA"),
     (HEAD + "a CH TXT x", 4, "class must be IN, got CH"),

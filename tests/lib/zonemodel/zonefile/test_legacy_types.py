@@ -58,7 +58,7 @@ def test_legacy_rdata_parses_and_round_trips(text: str, rdtype: int, octets: str
     [
         ("MB", "expected MB record data"),
         ("MINFO ns", "expected MINFO record data"),
-        ("MB ns x", 'unexpected trailing token "x"'),
+        ("MB ns x", 'unexpected "x" after the value'),
         ("TA 60485 5 1 2B1", "is not hexadecimal digits"),
         ("TA 65536 5 1 2B", "65536 does not fit in 2 octets"),
         ("SINK 1 2 3 !", "is not base64"),
