@@ -57,10 +57,8 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
     async with run_daemon("bind", tmp_path / "bind", Role(domain, secondary=port), zone_text(domain, 1, bulk)) as bind:
         await wait_for_serial(bind.port, domain, 1)
         create = ("zone", "create", domain, "--primary", f"{HOST}:{bind.port}", "--name-server", "ns.example.net")
-        refusal = await dns_api(*create, "--tsig-keys", wrong_key, exit_code=1)
-        assert "BADSIG" in refusal
+        assert "BADSIG" in await dns_api(*create, "--tsig-keys", wrong_key, exit_code=1)
         assert "ProviderAccessDenied" in await dns_api("zone", "list")
-        assert "allows the transfer, or change its address or key" in refusal
         assert harness.rcode("www", "A") == "REFUSED"
         assert "serial 1" in await dns_api("zone", "set", domain, "--tsig-keys", key, "--yes")
         await dns_api("zone", "set", domain, "--allow-transfer", HOST, "--yes")

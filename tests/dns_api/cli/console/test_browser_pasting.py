@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import re
+from pathlib import Path
 
 import pytest
 from playwright.async_api import Locator, expect
 
+from tests.controllers.providers.rfc2136.servers import Bind
 from tests.dns_api.cli.command import Cli
 from tests.dns_api.cli.console.browser import TIMEOUT_MS, User, browser, on_each_screen, page, role, screen, user
 from tests.dns_api.cli.console.session import JARGON
+from tests.support.name_servers import HOST
 
 __all__ = ["browser", "page", "role", "screen", "user"]
 
@@ -182,3 +185,18 @@ async def test_import_and_undo_use_plain_words(user: User, cli: Cli) -> None:
     await reads_plainly(user, "made with the command")
     await user.click("History", "Undo #2")
     await reads_plainly(user, "the name now has another CNAME record")
+
+
+async def test_refused_transfer_is_about_the_primary(user: User, cli: Cli, tmp_path: Path) -> None:
+    domain, bind = f"copy-{user.domain}", Bind(tmp_path)
+    try:
+        await asyncio.to_thread(bind.add_zone, domain)
+        create = "zone", "create", domain, f"--primary={HOST}:{bind.port}", "--name-server=ns.other.example"
+        await run(cli, *create, "--no-wait")
+        await user.page.get_by_role("link", name="Zones", exact=True).click()
+        await user.click(domain)
+        await user.sees("Provider access denied", "#problems")
+        await user.sees("Check that the primary runs and allows the transfer", "#problems")
+        await run(cli, "zone", "delete", domain, "--yes")
+    finally:
+        bind.stop()

@@ -69,7 +69,8 @@ def test_each_command_returns_when_its_change_is_served(cli: Cli, up: Up, domain
     assert resolve(up, name, "A") == ["60 192.0.2.6"]
     cli.ok("record", "add", "@", "TXT", "v=spf1", "-all", "--zone", domain)
     assert resolve(up, domain, "TXT") == ['300 "v=spf1 -all"']
-    assert cli.ok("record", "list", typed).split()[7:] == [name, "A", "60", "Live", "-", "192.0.2.6"]
+    listed = cli.ok("record", "list", typed).split()[7:]
+    assert listed == [name, "A", "60", "Live", "-", "192.0.2.6", ";", f"büro.{domain}"]
     poll_until(lambda: cli.ok("zone", "list").split()[-3:] == ["2", "-", "Live"], "the Zone's status")
     cli.ok("record", "delete", name, "A")
     assert resolve(up, name, "A") == []

@@ -133,5 +133,5 @@ def test_invalid_short_forms(text: str) -> None:
     ["tcp://:1 status=200", *(f"http:// status={each}" for each in ("100", "600", "200,", "2xx", "200 status=401"))],
 )
 def test_invalid_expected_statuses(text: str) -> None:
-    with pytest.raises(ValueError, match=r'^(expectedStatuses|"status")'):
+    with pytest.raises(ValueError, match=r'^(status |"status")'):
         parse_health_check(text)
