@@ -28,6 +28,6 @@ def test_trace_of_a_frozen_record_has_the_command_that_grants_it(cli: Cli, serve
     cli.ok("zone", "grant", zone, team, "shop", "--yes")
     cli.ok("record", "add", name, "A", "192.0.2.7", "--zone", zone, "-n", team)
     cli.ok("zone", "grant", zone, team, "shop", "--remove", "--yes")
-    cli.in_namespace(team).ok("wait", "recordsets", "--all", "--for", "condition=Accepted=False")
+    cli.in_namespace(team).ok("wait", "recordsets", "--for", "condition=Accepted=False")
     follow_advice(cli, cli.run("trace", name).output, "zone grant")
     assert f"namespace {team}: shop (A)" in cli.ok("zone", "show", "zone")
