@@ -16,7 +16,7 @@ def test_parser_accepts_every_command_that_the_product_prints() -> None:
     assert list_problems(mentions) == []
     # The search must reach each kind of file. Otherwise, a change to it could leave nothing to check.
     locations = " ".join(each.location for each in mentions)
-    for place in ("dns_api/cli/zone/", "controllers/", "console/templates/plan.html", "NOTES.txt", "runbooks.yaml"):
+    for place in ("dns_api/cli/zone/", "controllers/", "console/templates/login.html", "NOTES.txt", "runbooks.yaml"):
         assert place in locations
 
 

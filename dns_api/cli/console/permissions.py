@@ -16,6 +16,7 @@ from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import parse_zone_class
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import Cluster, dnssec_status
+from dns_api.operations.change.revocation import may_delete_key
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.read.identity import Identity, read_identity
 from dns_api.operations.read.objects import StoredZone, parse_each
@@ -23,7 +24,7 @@ from dns_api.operations.read.store import record_namespace
 from dns_api.operations.zones.lifecycle import suits_other_zones
 from dns_api.standalone.tokens import Role
 from lib.base import system
-from lib.kube.errors import Forbidden, KubeError, NotFound
+from lib.kube.errors import KubeError
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 
 MAX_AGE_S: Final = 300
@@ -118,14 +119,9 @@ class PermissionCache:
         )
 
     async def may_revoke(self, cluster: Cluster, key: Manifest) -> bool:
-        """Try the deletion in a dry run. A review does not tell that a key covers zones beyond the user's role."""
         uid = key["metadata"]["uid"]
         if uid not in self._revocable:
-            try:
-                await cluster.client.delete(UPDATE_KEYS, **ObjectKey.parse(key)._asdict(), dry_run=True)
-                self._revocable[uid] = True
-            except Forbidden, NotFound:
-                self._revocable[uid] = False
+            self._revocable[uid] = await may_delete_key(cluster.client, ObjectKey.parse(key))
         return self._revocable[uid]
 
     async def _role_in(self, cluster: Cluster, zone: StoredZone | None) -> Role:

@@ -6,7 +6,7 @@ import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from aiohttp import web
 
@@ -20,9 +20,6 @@ from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import Unauthorized
 
-if TYPE_CHECKING:
-    from dns_api.cli.console.server import Redirect
-
 COOKIE: Final = "dns-api-console"
 PROXY_ROOT: Final = "sso"
 """The first segment of the paths behind a proxy. There is no cookie to protect, so links work for everyone."""
@@ -30,6 +27,13 @@ MAX_SESSIONS: Final = 256
 MAX_RESULTS: Final = 64
 IDLE_S: Final = 600
 """After this time without a request, a session's caches are dropped."""
+
+
+class Message(Protocol):
+    """What a session needs to know about the result of a request."""
+
+    @property
+    def command(self) -> str: ...
 
 
 @dataclass(eq=False, slots=True)
@@ -47,7 +51,7 @@ class Session:
     login: Login
     user: str = ""
     credential: object = field(default=None, repr=False)
-    results: dict[str, Redirect] = field(default_factory=dict)
+    results: dict[str, Message] = field(default_factory=dict)
     used_at: float = field(default_factory=system.monotonic)
     requests: int = 0
     permissions: PermissionCache = field(default_factory=PermissionCache)
@@ -61,7 +65,7 @@ class Session:
         """Whether the user has signed in with a named token."""
         return bool(self.user) and not self.is_proxied
 
-    def keep_result(self, result: Redirect) -> str:
+    def keep_result(self, result: Message) -> str:
         """Store a message, and return its ID."""
         if len(self.results) >= MAX_RESULTS:
             del self.results[next(iter(self.results))]
@@ -69,7 +73,7 @@ class Session:
         self.results[result_id] = result
         return result_id
 
-    def take_result(self, result_id: str) -> Redirect | None:
+    def take_result(self, result_id: str) -> Message | None:
         """Return a message. It is shown once, unless it has a command that the user may need after a reload."""
         result = self.results.get(result_id)
         if result and not result.command:

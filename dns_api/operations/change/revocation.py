@@ -35,6 +35,15 @@ async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:
     return [each.key for each in keys]
 
 
+async def may_delete_key(client: Client, name: ObjectKey) -> bool:
+    """Try the deletion in a dry run. An access review does not tell that a key covers zones beyond the user's role."""
+    try:
+        await client.delete(UPDATE_KEYS, **name._asdict(), dry_run=True)
+    except Forbidden, NotFound:
+        return False
+    return True
+
+
 async def _delete_own_secret(client: Client, key: UpdateKey) -> bool:
     """Return whether the Secret is gone. Garbage collection would be too late for an immediate `key create`."""
     namespace = key.meta.namespace
