@@ -32,7 +32,7 @@ from tools.ports import free_port
 from tools.process import ManagedProcess
 
 MANAGER: Final = "manager-0"
-ONLY_UP: Final = frozenset({"--route53", "--cloudflare", "--external"})
+ONLY_UP: Final = frozenset({"--route53", "--cloudflare", "--external", "--rfc2136"})
 """Flags of `up` that are dropped because the chart already enables every provider."""
 
 Before = Callable[[Client], Awaitable[None]]
