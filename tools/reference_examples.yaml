@@ -142,6 +142,17 @@ spec:
   revision: 0  # No change has been recorded yet.
 ---
 apiVersion: dns.appthrust.io/v1alpha1
+kind: SyncState
+metadata: {name: platform.5b1f0c9e2d}
+spec:
+  name: platform
+  id: 7c1e94ab
+  zoneRef: {namespace: default, name: example.net}
+  recordNamespace: default
+  digests: |
+    www A 3f9c01d2a47b
+---
+apiVersion: dns.appthrust.io/v1alpha1
 kind: ZoneClass
 metadata: {name: hosted-example}
 spec:

@@ -9,6 +9,7 @@ resources:
 - definitions/recordwithdrawals.dns.appthrust.io.yaml
 - definitions/recordwithdrawalwaivers.dns.appthrust.io.yaml
 - definitions/zonehistories.dns.appthrust.io.yaml
+- definitions/syncstates.dns.appthrust.io.yaml
 - definitions/updatekeys.dns.appthrust.io.yaml
 - definitions/endpointrecordsets.endpoint.dns.appthrust.io.yaml
 - definitions/endpointprovidercapabilities.endpoint.dns.appthrust.io.yaml

@@ -18,6 +18,7 @@ from controllers.api.record_withdrawal import (
     RecordWithdrawalWaiverStatus,
 )
 from controllers.api.schema import structural_schema
+from controllers.api.sync_state import SYNC_STATES, SyncStateSpec
 from controllers.api.update_key import UPDATE_KEYS, UpdateKeySpec, UpdateKeyStatus
 from controllers.api.zone import ZoneSpec, ZoneStatus
 from controllers.api.zone_class import ZoneClassSpec, ZoneClassStatus
@@ -195,6 +196,14 @@ KINDS = (
         ZoneHistorySpec,
         None,
         (PrinterColumn("Revision", ".spec.revision", "integer"), PrinterColumn("Changed", ".spec.time"), AGE),
+        categories=(),
+    ),
+    KindDefinition(
+        SYNC_STATES,
+        "SyncState stores what a directory declared at its last `dns-api sync`. Deleting it releases the records, which stay.",
+        SyncStateSpec,
+        None,
+        (PrinterColumn("Directory", ".spec.name"), PrinterColumn("Zone", ".spec.zoneRef.name"), AGE),
         categories=(),
     ),
     KindDefinition(

@@ -263,6 +263,14 @@ def format_data(data: object, output: str) -> str:
     return dump_yaml([orjson.loads(text)]) if output == OutputFormat.YAML else text
 
 
+def parse_percent(text: str | None, flag: str) -> int | None:
+    if text is None:
+        return None
+    if not (match := re.fullmatch(r"(100|[0-9]{1,2})%?", text)):
+        raise typer.BadParameter("must be a percentage from 0 to 100", param_hint=flag)
+    return int(match[1])
+
+
 def parse_duration(text: str, option: str) -> float:
     """Parse a duration such as 30, 30s or 1h30m into seconds. Raises typer.BadParameter."""
     try:

@@ -39,7 +39,8 @@ EVERYDAY_TASKS: Final = {
         "dnssec": ("dns_api.cli.dnssec", "Sign zones and manage their keys."),
         "name-server": ("dns_api.cli.name_server_command", "Add, list and delete name servers."),
     },
-    "Work with manifests": {
+    "Work with files and manifests": {
+        "sync": ("dns_api.cli.sync", "Make the zones equal to a directory of zone files and manifests."),
         "plan": ("dns_api.cli.plan.command", "Preview the changes that manifests would make."),
         "apply": ("dns_api.cli.objects.apply", "Apply manifests."),
         "get": ("dns_api.cli.objects.get", "List objects."),
@@ -79,7 +80,7 @@ COMMANDS: Final = {name: command for commands in ALL_TASKS.values() for name, co
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
 COMMAND_EXTRAS: Final = {"manager": "standalone"}
 """Commands that use several extras, and the extra that installs all of them."""
-_COMMANDS_WITH_LOGS: Final = frozenset({"manager", "server", "up", "update-gateway", "plan", "zone import"})
+_COMMANDS_WITH_LOGS: Final = frozenset({"manager", "server", "up", "update-gateway", "plan", "sync", "zone import"})
 """The services, and the commands that load structlog through admission."""
 
 

@@ -16,9 +16,9 @@ def is_confirmed(question: str) -> bool:
         return False
 
 
-def require_confirmation(question: str = "Apply this plan?") -> None:
+def require_confirmation(question: str = "Apply this plan?", flag: str = "--yes") -> None:
     """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
     if not is_confirmed(question):
-        message = "Nothing was changed. Use --yes to continue without a prompt."
+        message = f"Nothing was changed. Use {flag} to continue without a prompt."
         typer.echo(message, err=True)
         raise CommandFailure(message)

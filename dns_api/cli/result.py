@@ -143,10 +143,12 @@ def _print_as_comment(result: Result) -> None:
 def declared_fields(obj: Manifest) -> Manifest:
     """Return an object without the fields that the server sets, ready to be committed."""
     from controllers.api.action import ACTION_ANNOTATION  # Slow to import, and `apply` prints no manifests.
+    from controllers.api.sync_state import SYNC_ANNOTATION
 
     annotations = dict(obj["metadata"].get("annotations", {}))
     annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
     annotations.pop(ACTION_ANNOTATION, None)
+    annotations.pop(SYNC_ANNOTATION, None)
     found = obj["metadata"] | {"annotations": annotations}
     metadata = {key: found[key] for key in ("name", "namespace", "labels", "annotations") if found.get(key)}
     return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj["spec"]}

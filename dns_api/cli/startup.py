@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-_COMMANDS_WITH_MODELS: Final = frozenset({"key", "plan", "record", "restore", "trace", "zone"})
+_COMMANDS_WITH_MODELS: Final = frozenset({"key", "plan", "record", "restore", "sync", "trace", "zone"})
 QUICK_COMMANDS: Final = _COMMANDS_WITH_MODELS | {"apply", "delete", "describe", "get", "wait"}
 
 

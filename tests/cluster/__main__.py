@@ -71,6 +71,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_release.py",
         "tests/cluster/test_selectors.py",
         "tests/cluster/test_stored_chart.py",
+        "tests/cluster/test_sync.py",
         "tests/cluster/test_user_roles.py",
         "tests/cluster/test_zone_edits.py",
         "tests/cluster/test_console_proxy.py",

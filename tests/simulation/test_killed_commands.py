@@ -39,6 +39,7 @@ class Round:
         folder.mkdir()
         (folder / "tsig.key").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}\n")
         for name, text in FILES.items():
+            (folder / name).parent.mkdir(exist_ok=True)
             (folder / name).write_text(self.fill(text))
         cluster.primary.add_zone(self.domain, self.fill(PRIMARY_TEXT))
         if "rfc2136" in cluster.backends:

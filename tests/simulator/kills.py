@@ -96,6 +96,7 @@ PRIMARY_TEXT: Final = f"{_HEAD}www 60 A 192.0.2.1\nmail 60 A 192.0.2.2\n"
 FILES: Final = {
     "first.zone": PRIMARY_TEXT,
     "second.zone": f"{_HEAD}www 60 A 192.0.2.3\nmail 60 A 192.0.2.2\nftp 60 A 192.0.2.4\n",
+    "git/zone": f"{_HEAD}www 60 A 192.0.2.3\nmail 60 A 192.0.2.2\n",
     "records.yaml": _RECORD_SET.replace("LABEL", "a") + _RECORD_SET.replace("LABEL", "b"),
     "withdrawal.yaml": _WITHDRAWAL.replace("LABEL", address_label("192.0.2.7")),
 }
@@ -137,6 +138,7 @@ ROWS: Final = (
     Row("zone undelete {zone}", (*_FILLED, "delete zone {zone} --no-wait")),
     Row("zone import {folder}/first.zone --apply --with-zone-class --yes"),
     Row(_IMPORT, _FILLED),
+    Row("sync {folder}/git --name {name} --yes", _FILLED),
     Row("zone rollback {zone} --yes", (*_FILLED, _IMPORT)),
     Row("zone undo {zone} --yes", (*_FILLED, _IMPORT)),
     Row("record set www.{zone} CNAME example.net. --yes", _FILLED),

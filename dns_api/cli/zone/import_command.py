@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -26,8 +25,9 @@ from dns_api.cli.connection import (
     explain_error,
     print_notice,
     run_for_result,
+    run_with_client,
 )
-from dns_api.cli.flags import as_usage_error, parse_duration
+from dns_api.cli.flags import as_usage_error, parse_duration, parse_percent
 from dns_api.cli.remote import RemoteFlags
 from dns_api.cli.result import MessageOption, finish, reporting_failure, reserve_stdout
 from dns_api.cli.server_options import parse_server_option
@@ -68,8 +68,10 @@ from dns_api.operations.output.files import require_other_file
 from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.output.notices import listen
 from dns_api.operations.read.connection import RFC2136
+from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.providers import find_registration
 from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.store import get_zone, record_namespace
 from dns_api.operations.read.zone_access import REMOTE_FLAGS
 from dns_api.operations.zones.cloud import resolve_adopted_zone
 from dns_api.operations.zones.connection import ServerConnection, parse_connection
@@ -219,13 +221,6 @@ class ApplyFlags:
         if self.max_prune is not None and not self.prune:
             raise typer.BadParameter("requires --prune", param_hint="--max-prune")
 
-    def parse_max_prune(self) -> int | None:
-        if self.max_prune is None:
-            return None
-        if not (match := re.fullmatch(r"(100|[0-9]{1,2})%?", self.max_prune)):
-            raise typer.BadParameter("must be a percentage from 0 to 100", param_hint="--max-prune")
-        return int(match[1])
-
 
 @dataclass(frozen=True, slots=True)
 class TargetFlags:
@@ -252,6 +247,10 @@ class TargetFlags:
     ] = None
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None
     name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None
+    zone: Annotated[
+        str | None,
+        typer.Option(metavar="[NAMESPACE/]NAME", help="With --apply, an existing Zone, which may be another team's."),
+    ] = None
     server_group: Annotated[
         str | None, typer.Option(metavar="NAME", help="With --apply, the group of name servers that serves the zone.")
     ] = None
@@ -399,11 +398,17 @@ def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output:
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
     with exit_on_error(CommandError):
         require_other_file(output.output_file, filter(None, [source.file]))
-    max_prune_percent = flags.parse_max_prune()
+    max_prune_percent = parse_percent(flags.max_prune, "--max-prune")
     target.check_server_group(applies=flags.apply)
     target = target.with_adopted_id()
+    zone = None
+    if target.zone is not None:
+        zone, target = _find_named_zone(flags, target)
+        source = source if source.remote.zones else replace(source, origin=source.origin or zone.domain)
     with listen(print_notice):
         found = source.read()
+    if zone and (others := [each.label for each in found.zones if zone_domain(each) != zone.domain]):
+        raise typer.BadParameter(f"Zone {zone.key} is for {zone.domain}, and not for {others[0]}", param_hint="--zone")
     target.require_one_zone(len(found.zones))
     report = ImportReport([*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors)])
     if found.errors and (output.strict or not found.zones):
@@ -428,6 +433,7 @@ def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output:
             prune=flags.prune,
             adopted_id=target.adopt_zone,
             source_server=server,
+            zone=zone,
             domains=frozenset(name_text(each.origin) for each in found.zones),
             strict=output.strict,
             dry_run=flags.dry_run,
@@ -454,6 +460,22 @@ def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output:
     except KeyboardInterrupt:
         _report(f"interrupted {report.position}; repeat the command to finish the import")
         raise
+
+
+def _find_named_zone(flags: ApplyFlags, target: TargetFlags) -> tuple[StoredZone, TargetFlags]:
+    """Return the Zone of --zone, and the flags with the namespace that gets the RecordSets."""
+    if not flags.apply:
+        raise typer.BadParameter("requires --apply", param_hint="--zone")
+    if target.name:
+        raise typer.BadParameter("cannot be combined with --name", param_hint="--zone")
+    connection, found = connect(flags.kubeconfig, flags.context), list[StoredZone]()
+
+    async def find(client: Client) -> None:
+        namespace = target.namespace or connection.namespace
+        found.append(await get_zone(client, target.zone or "", namespace, partial=True, destructive=flags.prune))
+
+    run_with_client(connection, find)
+    return found[0], replace(target, namespace=record_namespace(target.namespace, connection.namespace, found[0]))
 
 
 def _convert_zones(

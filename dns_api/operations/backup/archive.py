@@ -28,6 +28,7 @@ from controllers.api.group import (
 )
 from controllers.api.identities import IDENTITY_SECRET_REFS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.sync_state import SYNC_STATES
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from dns_api.operations.output.errors import CommandError
@@ -83,6 +84,7 @@ RESOURCES: Final = (
     HOSTED_ZONES,
     RECORD_WITHDRAWALS,
     RECORD_WITHDRAWAL_WAIVERS,
+    SYNC_STATES,
 )
 """In restore order. RecordSets precede Zones because admission is stricter once the Zone exists."""
 
@@ -195,7 +197,7 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
             if ref != SECRETS:
                 objects[ref] |= {ObjectKey.parse(obj): obj for obj in await list_in_any_version(client, ref)}
         except ResourceNotServed:
-            if ref.group == GROUP:
+            if ref.group == GROUP and ref != SYNC_STATES:  # The backup before an upgrade meets the CRDs of 0.3.0.
                 raise
     return objects
 
@@ -211,8 +213,8 @@ def load_backup(file: Path) -> Backup:
 def _parse_backup(content: Manifest) -> Backup:
     if content["format"] != FORMAT:
         raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-    # A provider or source that was added after the backup has no objects in it.
-    saved = {_section(ref): [] for ref in (*IDENTITIES, *SOURCES)} | content["objects"]
+    # A kind that was added after the backup has no objects in it.
+    saved = {_section(ref): [] for ref in (*IDENTITIES, *SOURCES, SYNC_STATES)} | content["objects"]
     objects = {ref: {ObjectKey.parse(obj): obj for obj in saved[_section(ref)]} for ref in RESOURCES}
     servers = [{name: str(each[name]) for name in ("name", "group", "address")} for each in content["joinedServers"]]
     zone = ObjectKey(**content["zone"]) if content.get("zone") else None

@@ -28,6 +28,7 @@ from controllers.api.group import (
 from controllers.api.move import place_name, zone_name_of
 from controllers.api.pause import find_lasting_pause
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.sync_state import SYNC_STATES
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from controllers.providers.hosted.dnssec.secret import merge_keys
@@ -73,6 +74,7 @@ REPLACED: Final = (
     RECORD_SETS,
     ZONES,
     ZONE_UNITS,
+    SYNC_STATES,
 )
 """Resources that are reset to the backup. The others are only created if they are missing."""
 _IDENTIFYING_FIELDS: Final = {
@@ -81,7 +83,14 @@ _IDENTIFYING_FIELDS: Final = {
 }
 """The resources that are recreated while they are terminating, and the fields that must still be those in the backup."""
 _REVIVABLE_FINALIZERS: Final = frozenset({CORE_FINALIZER, DELEGATION_FINALIZER})
-_TENANT_RESOURCES: Final = (RECORD_SETS, UPDATE_KEYS, SECRETS, RECORD_WITHDRAWALS, RECORD_WITHDRAWAL_WAIVERS)
+_TENANT_RESOURCES: Final = (
+    RECORD_SETS,
+    UPDATE_KEYS,
+    SECRETS,
+    RECORD_WITHDRAWALS,
+    RECORD_WITHDRAWAL_WAIVERS,
+    SYNC_STATES,
+)
 """The resources that a namespace has in order to use someone else's Zone."""
 _ObjectId = tuple[ResourceRef, ObjectKey]
 

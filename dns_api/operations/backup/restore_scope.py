@@ -20,6 +20,7 @@ from controllers.api.group import (
 )
 from controllers.api.move import zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.sync_state import SYNC_STATES
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.api.zone_unit import Awaited
@@ -97,6 +98,7 @@ def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects
     selected[ZONE_HISTORIES] = _only(backup[ZONE_HISTORIES], {zone, zone._replace(name=archive_name(zone.name))})
     for ref in (UPDATE_KEYS, RECORD_WITHDRAWALS):
         selected[ref] = where(ref, lambda each: zone_ref_key(each) == zone)
+    selected[SYNC_STATES] = where(SYNC_STATES, lambda each: each["spec"].get("zoneRef") == zone._asdict())
     selected[HOSTED_ZONES] = where(HOSTED_ZONES, lambda each: zone_of_snapshot(each) == zone)
     claims = {each["metadata"]["uid"] for each in selected[RECORD_WITHDRAWALS].values()}
     selected[RECORD_WITHDRAWAL_WAIVERS] = where(

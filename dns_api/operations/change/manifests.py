@@ -280,13 +280,13 @@ def _comparable_content(obj: Mapping[str, Any], named: Set[str]) -> dict[str, An
 def _predict_spec(live: Mapping[str, Any] | None, spec: dict[str, Any]) -> Any:
     if live is None:
         return spec
-    return live["spec"] | spec if live["kind"] == "RecordSet" else _overlay(live["spec"], spec)
+    return live["spec"] | spec if live["kind"] == "RecordSet" else overlay(live["spec"], spec)
 
 
-def _overlay(stored: Any, given: Any) -> Any:
+def overlay(stored: Any, given: Any) -> Any:
     """Return about what applying `given` makes of `stored`, which also has the defaults that the API server has added."""
     if isinstance(stored, dict) and isinstance(given, dict):
-        return stored | {name: _overlay(stored.get(name), each) for name, each in given.items()}
+        return stored | {name: overlay(stored.get(name), each) for name, each in given.items()}
     if isinstance(stored, list) and isinstance(given, list) and len(stored) == len(given):
-        return list(map(_overlay, stored, given, strict=True))
+        return list(map(overlay, stored, given, strict=True))
     return given

@@ -52,6 +52,7 @@ class Effect:
         restated: The names at which the source of an import has records that the zone has already.
         superseded: Deletions in another zone whose records this one takes over. They change no answer, so no check
             sees them, but the copies in that zone's views go too.
+        is_from_directory: Whether `dns-api sync` makes the changes, so that its directory has them already.
     """
 
     zone: StoredZone
@@ -65,6 +66,7 @@ class Effect:
     class_versions: tuple[ZoneClass | None, ZoneClass] | None = None
     restated: frozenset[str] = frozenset()
     superseded: Sequence[Change] = ()
+    is_from_directory: bool = False
 
     @property
     def servers(self) -> Servers:
@@ -145,6 +147,10 @@ class Step(ABC):
 
         Raises CommandError or KubeError.
         """
+
+    def assume_valid(self) -> Sequence[Change]:
+        """Return what `validate` would, without asking the API server."""
+        return ()
 
     @abstractmethod
     async def write(self, context: WriteContext) -> Wait | None:

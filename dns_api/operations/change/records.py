@@ -166,22 +166,21 @@ async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
     """Prepare to retry a write that got a Conflict: return `record` with the RecordSet's current metadata.
 
     Return None if a retry is not safe, because the RecordSet was recreated or its spec or labels were edited since
-    `old` was read, or because someone else has also edited the comment or the PTR choice that `record` changes.
+    `old` was read, or because someone else has also edited an annotation that `record` changes, such as the comment.
     """
     stored = await client.get(RECORD_SETS, **record.key._asdict())
-    rebased = replace(record, manifest=record.manifest | {"metadata": stored["metadata"]})
-    read, live = record.meta, rebased.meta
+    read, wanted, live = old.meta, record.meta, parse_meta(stored)
     is_edited = (read.uid, read.generation, read.labels) != (live.uid, live.generation, live.labels)
-    if is_edited or read.resource_version == live.resource_version:
+    if is_edited or wanted.resource_version == live.resource_version:
         return None
-    if record.comment != old.comment:
-        if rebased.comment not in (old.comment, record.comment):
+    rebased = replace(
+        record, manifest=record.manifest | {"metadata": stored["metadata"] | {"labels": dict(wanted.labels)}}
+    )
+    before, after, now = (each.manifest["metadata"].get("annotations") or {} for each in (old, record, rebased))
+    for name in (each for each in before | after if before.get(each) != after.get(each)):
+        if now.get(name) not in (before.get(name), after.get(name)):
             return None
-        rebased = rebased.with_comment(record.comment)
-    if record.ptr_choice != old.ptr_choice:
-        if rebased.ptr_choice not in (old.ptr_choice, record.ptr_choice):
-            return None
-        rebased = rebased.with_ptr_choice(record.ptr_choice)
+        rebased = rebased.with_annotation(name, after.get(name, ""))
     return rebased
 
 

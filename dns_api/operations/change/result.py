@@ -69,11 +69,13 @@ class Verb(StrEnum):
     RESTORE = "restore"
     REVOKE = "revoke"
     SAVE = "save"
+    TAKE_OVER = "take over"
     TRANSFER = "transfer"
 
     @property
     def past(self) -> str:
-        return "transferred" if self is Verb.TRANSFER else f"{self.removesuffix('e')}ed"
+        irregular = {Verb.TAKE_OVER: "took over", Verb.TRANSFER: "transferred"}
+        return irregular.get(self, f"{self.removesuffix('e')}ed")
 
 
 _VERBS: Final = {Method.CREATE: Verb.CREATE, Method.UPDATE: Verb.SAVE, Method.DELETE: Verb.DELETE}

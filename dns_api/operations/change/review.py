@@ -90,13 +90,15 @@ class Plan:
             raise CommandError("\n  ".join(["the change would be rejected", *self.rejections]))
 
 
-async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Plan:
+async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool, is_read_only: bool = False) -> Plan:
     """Validate a proposal on the API server, and run every check. Nothing is written.
 
     Set `is_thorough` if the user decides after seeing the plan. The review then also predicts whether the manager will
     accept the change, which takes a command about a second. A command that applies the change without asking skips that
     prediction, and waits for the manager's real result instead. The records that follow from a write of a Zone or a
     ZoneClass are always predicted.
+
+    A dry run on the API server needs the right to write. With `is_read_only`, the steps are assumed to be valid instead.
 
     Raises:
         CommandError, KubeError: A write is invalid or forbidden, or the provider of a zone is off.
@@ -107,7 +109,10 @@ async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Pl
     validated: list[Change] = []
     with defer_warnings() as headers:
         for step in proposal.steps:
-            validated += await step.validate(reader.client, is_thorough=is_thorough)
+            if is_read_only:
+                validated += step.assume_valid()
+            else:
+                validated += await step.validate(reader.client, is_thorough=is_thorough)
     prediction = await predict_proposal(reader, proposal, validated, is_thorough=is_thorough)
 
     evidence = Evidence(reader, proposal.effects, prediction, proposal.is_linted)

@@ -46,7 +46,7 @@ async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Pred
     """
     is_declared = any(each.new for each in writes)
     try:
-        effects = await _read_effects(reader, writes)
+        effects = await read_effects(reader, writes)
         if not is_declared:
             deletions = [change for each in effects for change in each.changes]
             prediction = replace(prediction, guarded=await predict_guard(reader, effects, deletions))
@@ -95,7 +95,7 @@ async def read_deletions(
 async def list_record_edits(reader: Reader, writes: Sequence[Write], status: str) -> list[RecordEdit]:
     """Return the rows of a result for the RecordSets among `writes`. Without its Zone, a RecordSet has no full name."""
     try:
-        effects = await _read_effects(reader, writes)
+        effects = await read_effects(reader, writes)
     except KubeError, CommandError, ValueError, KeyError:
         return []
     return [RecordEdit(effect.zone, each, status) for effect in effects for each in effect.changes]
@@ -122,7 +122,7 @@ def _select(writes: Sequence[Write], ref: ResourceRef) -> dict[ObjectKey, Write]
     return {ObjectKey.parse(each.manifest): each for each in writes if each.ref == ref}
 
 
-async def _read_effects(reader: Reader, writes: Sequence[Write]) -> list[Effect]:
+async def read_effects(reader: Reader, writes: Sequence[Write]) -> list[Effect]:
     """Group writes by Zone. Return an Effect for each Zone that is written, or whose ZoneClass or RecordSets are."""
     zone_writes = _select(writes, ZONES)
     class_writes = _select(writes, ZONE_CLASSES)

@@ -25,11 +25,13 @@ from dns_api.operations.change.waiting import wait_error, wait_unless_blocked
 from dns_api.operations.diagnose.comparison import Comparison
 from dns_api.operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
 from dns_api.operations.diagnose.zone_servers import list_ready_servers
+from dns_api.operations.history.authors import describe_taken_back, read_latest_edits
 from dns_api.operations.imports.convergence import Convergence, format_glue, plan_records
 from dns_api.operations.imports.fragment import merge_fragment
 from dns_api.operations.imports.header import (
     HeaderPlan,
     PatchHeader,
+    UnusedHeader,
     complete_apex,
     find_foreign_servers,
     find_unused_header,
@@ -86,6 +88,7 @@ class ImportOptions:
         zone: The Zone to import into, which may be shared from another namespace. By default, the request's Zone is
             found or created.
         domains: The domains of all zones in the same import. Each zone is judged as if the others existed already.
+        is_read_only: Send no dry runs, which need the right to write.
     """
 
     limit: int | None = None
@@ -95,6 +98,7 @@ class ImportOptions:
     zone: StoredZone | None = None
     field_manager: str = FIELD_MANAGER
     domains: frozenset[str] = frozenset()
+    is_read_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,8 +140,7 @@ class ImportRecords(Step):
         if len(changes) > _SLOW_VALIDATION:
             inform(f"checking {len(changes):,} record sets on the API server")
         validated = await check_changes(client, changes, self.field_manager)
-        is_new_zone = self.zone.is_readable and not self.zone.meta.uid
-        return () if is_new_zone else validated
+        return () if _is_new(self.zone) else validated
 
     async def write(self, context: WriteContext) -> Wait | None:
         client, on_progress = context.client, context.on_progress
@@ -185,79 +188,117 @@ async def propose_import(
         ZoneImportError: The source cannot be expressed as a zone.
         KubeError: A request failed.
     """
-    client = reader.client
     request = replace(
-        request, apex=_requested_apex(source, request), adopted_id=_cloud_zone_id(source, request, options)
+        request, apex=requested_apex(source, request), adopted_id=_cloud_zone_id(source, request, options)
     )
     if source.is_fragment and options.zone is None:
-        await _require_existing(client, request)
-    destination = await _find_destination(client, request, options)
-    zone, zone_class = destination.zone, destination.zone_class
+        await _require_existing(reader.client, request)
+    destination = await find_destination(reader.client, request, options)
+    if source.is_fragment and options.prune and destination.zone.key.namespace != request.namespace:
+        source = _as_teams_records(source)
+    conversion = await convert_source(reader, source, request, options, destination)
+    result, editor = conversion.result, conversion.editor
+    if source.is_fragment:
+        result = await reader.compute(partial(merge_fragment, result, source.default_ttl_sets, editor))
+    result = await reader.compute(partial(merge_proxy_settings, result, source, editor))
+    is_own_listing = _is_own_listing(source, destination.zone)
+    planned = await reader.compute(
+        partial(plan_records, result, editor, prune=options.prune, is_own_listing=is_own_listing)
+    )
+    imported = await propose_changes(reader, replace(conversion, result=result), planned, options)
+    if not options.prune or not planned.changes:
+        return imported
+    edits = await read_latest_edits(reader.client, destination.zone)
+    taken_back = list(describe_taken_back(edits, planned.changes, options.field_manager))
+    # The history can catch up between a plan and its confirmation.
+    proposal = replace(imported.proposal, notes=[*imported.proposal.notes, *taken_back], changing_notes=taken_back)
+    return replace(imported, proposal=proposal)
 
-    listed = await reader.list_record_sets([zone.key])
-    records = await list_records(client, [zone], request.namespace, listed)
+
+def _as_teams_records(source: SourceZone) -> SourceZone:
+    """A team has no SOA record in a zone that is shared with it, so a file without one can have all of its records."""
+    has_stray_names = any(each.reason is SkipReason.OUTSIDE for each in source.skipped)
+    return replace(source, is_fragment=False, gap="it has record sets outside the zone" if has_stray_names else "")
+
+
+@dataclass(frozen=True, slots=True)
+class Conversion:
+    """A source as RecordSets for its destination, together with what that zone has now.
+
+    Attributes:
+        records: The zone's records, which `editor` edits.
+        old_glue: The addresses of the name servers before `header` is written.
+    """
+
+    request: ZoneRequest
+    destination: Destination
+    result: ZoneImport
+    records: Sequence[Record]
+    editor: ZoneEditor
+    header: HeaderPlan
+    old_glue: Glue
+
+
+async def convert_source(
+    reader: Reader, source: SourceZone, request: ZoneRequest, options: ImportOptions, destination: Destination
+) -> Conversion:
+    """Read the destination, and convert the source for it. Raises the errors of `propose_import`."""
+    client, zone, zone_class = reader.client, destination.zone, destination.zone_class
+    records = await list_records(client, [zone], request.namespace, await reader.list_record_sets([zone.key]))
     target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone, records=records)
     if not is_hosted(zone):
         target = replace(target, owner_id=await read_owner_id(client, zone, zone_class))
     # A file or another provider does not show who writes the records that the import would adopt.
-    is_own_listing = source.zone_id is not None and source.provider == zone.spec.provider.name
-    if (uses_own_server(zone) or options.adopted_id) and not is_own_listing and not source.is_fragment:
+    adopts = uses_own_server(zone) or options.adopted_id
+    if adopts and not _is_own_listing(source, zone) and not source.is_fragment:
         target = replace(target, listing=await read_listing(reader, zone, may_transfer=not reader.is_remote))
     result = await reader.compute(partial(import_zone, source, target, options.limit))
-    adoption = result.zone_manifests[-1]["spec"].get("adoption")
-    if adoption:
+    if adoption := result.zone_manifests[-1]["spec"].get("adoption"):
         destination = _adopt(destination, adoption)
-        zone = destination.zone
 
     if request.with_class:
         request = replace(request, apex=complete_apex(request.apex, zone_class))
-    if destination.is_new:
-        # In a new Zone, the name servers' addresses become RecordSets too, as they do in printed manifests.
-        header = HeaderPlan({}, [], [], None)
-        old_glue: Glue = {}
-    else:
-        header = await plan_header(client, zone, zone_class, request)
+    # In a new Zone, the name servers' addresses become RecordSets too, as they do in printed manifests.
+    header, old_glue = HeaderPlan({}, [], [], None), glue_of(None, request.domain)
+    if not destination.is_new:
+        header = await plan_header(client, zone, zone_class, request, is_read_only=options.is_read_only)
         old_glue = glue_of(zone_class, request.domain)
-
     new_glue = old_glue if header.glue is None else header.glue
-    editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
-    if source.is_fragment:
-        result = await reader.compute(partial(merge_fragment, result, source.default_ttl_sets, editor))
-    result = await reader.compute(partial(merge_proxy_settings, result, source, editor))
-    planned = await reader.compute(
-        partial(plan_records, result, editor, prune=options.prune, is_own_listing=is_own_listing)
-    )
-    overridden = _find_overridden(records, planned.changes)
-    rows = await reader.compute(partial(_compare_served, editor.records, planned.changes, old_glue, header, overridden))
+    editor = ZoneEditor(destination.zone, records, request.namespace, glue=new_glue)
+    return Conversion(request, destination, result, records, editor, header, old_glue)
 
+
+def _is_own_listing(source: SourceZone, zone: StoredZone) -> bool:
+    return source.zone_id is not None and source.provider == zone.spec.provider.name
+
+
+async def propose_changes(
+    reader: Reader, conversion: Conversion, planned: Convergence, options: ImportOptions
+) -> ProposedImport:
+    """Return the steps that write the `planned` changes to the destination of a conversion."""
+    request, destination, header = conversion.request, conversion.destination, conversion.header
+    zone, result, editor = destination.zone, conversion.result, conversion.editor
+    overridden = _find_overridden(conversion.records, planned.changes)
+    rows = await reader.compute(
+        partial(_compare_served, editor.records, planned.changes, conversion.old_glue, header, overridden)
+    )
     # An alias within the zone needs the zone's ID, which the provider has yet to assign.
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
-    foreign = []
-    if zone_class and destination.creates_class:
-        foreign = await find_foreign_servers(reader, zone_class, request, options.domains)
-    # Someone who imports into a zone that they have opened asks for its records, and not for its settings.
-    existing, is_opened = None if destination.is_new else zone, options.zone is not None
-    unused = await find_unused_header(client, existing, zone_class, request, is_brief=is_opened)
+    unused = await _check_header(reader, conversion, options)
     result = replace(
         result,
         record_sets=_select_stored(result, planned),
         left_alone={**result.left_alone, **planned.left_alone},
         skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped, *unused.skipped),
-        warnings=(*result.warnings, *foreign, *unused.warnings, *header.warnings),
+        warnings=(*result.warnings, *unused.warnings, *header.warnings),
     )
+    is_chosen = bool(request.name or options.zone)
     steps: list[Step] = [
         PatchHeader(zone, header.parameters),
-        ImportRecords(
-            zone,
-            planned,
-            rows,
-            options.field_manager,
-            is_chosen=bool(request.name or options.zone),
-            expected_domains=options.domains,
-        ),
+        ImportRecords(zone, planned, rows, options.field_manager, is_chosen, options.domains),
     ]
     if options.prune:
-        steps += AwaitRecords.if_unfinished(zone, find_held_extra(result, records, request.namespace))
+        steps += AwaitRecords.if_unfinished(zone, find_held_extra(result, conversion.records, request.namespace))
     title = f"Import into Zone {short_name(zone.key)}"
     if destination.creation:
         steps.insert(0, destination.creation)
@@ -268,6 +309,18 @@ async def propose_import(
         holder = held.owner.name if held and held.owner else "a source"
         notes.append(f"Fallback: {record} is served once {holder} no longer publishes that name")
     return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred), planned.pruned)
+
+
+async def _check_header(reader: Reader, conversion: Conversion, options: ImportOptions) -> UnusedHeader:
+    """Return what to report about the SOA and apex NS records of the source."""
+    request, destination = conversion.request, conversion.destination
+    foreign = []
+    if destination.zone_class and destination.creates_class:
+        foreign = await find_foreign_servers(reader, destination.zone_class, request, options.domains)
+    # Someone who imports into a zone that they have opened asks for its records, and not for its settings.
+    existing, is_opened = None if destination.is_new else destination.zone, options.zone is not None
+    unused = await find_unused_header(reader.client, existing, destination.zone_class, request, is_brief=is_opened)
+    return replace(unused, warnings=[*foreign, *unused.warnings])
 
 
 def list_leftovers(result: ZoneImport) -> list[CommandError]:
@@ -283,7 +336,7 @@ def _cloud_zone_id(source: SourceZone, request: ZoneRequest, options: ImportOpti
     return options.adopted_id or (source.zone_id if stays_at_provider else None)
 
 
-def _explain(destination: _Destination, header: HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
+def _explain(destination: Destination, header: HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
     if destination.creation:
         yield from destination.creation.account_notes
     if destination.creation and isinstance(connection := destination.creation.request.connection, ServerConnection):
@@ -297,7 +350,7 @@ def _explain(destination: _Destination, header: HeaderPlan, *, kept: int, deferr
 
 
 @dataclass(frozen=True, slots=True)
-class _Destination:
+class Destination:
     """The Zone that receives an import. `zone_class` is None if the user cannot read it."""
 
     zone: StoredZone
@@ -306,11 +359,15 @@ class _Destination:
 
     @property
     def is_new(self) -> bool:
-        return self.creation is not None
+        return _is_new(self.zone)
 
     @property
     def creates_class(self) -> bool:
         return self.creation is not None and self.creation.creates_class
+
+
+def _is_new(zone: StoredZone) -> bool:
+    return zone.is_readable and not zone.meta.uid
 
 
 async def _require_existing(client: Client, request: ZoneRequest) -> None:
@@ -329,14 +386,14 @@ async def _require_existing(client: Client, request: ZoneRequest) -> None:
         raise CommandError(f"{problem}; choose another namespace with -n, or run `{create}` first")
 
 
-async def _find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> _Destination:
+async def find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> Destination:
     source = options.source_server
     existing = options.zone or await find_zone(
         client, request.domain, request.namespace, request.name, request.server_group, destructive=options.prune
     )
     if existing:
         _require_same_settings(existing, request)
-        return _Destination(existing, await read_zone_class(client, existing))
+        return Destination(existing, await read_zone_class(client, existing))
     request = await with_cloud_account(client, request)
     try:
         creation = await CreateZone.build(client, request, delegate=False)
@@ -350,10 +407,10 @@ async def _find_destination(client: Client, request: ZoneRequest, options: Impor
             raise CommandError(f"no server is connected for {request.domain}; {fix}") from None
         request = replace(request, connection=source)
         creation = await CreateZone.build(client, request, delegate=False)
-    return _Destination(creation.zone, creation.zone_class, replace(creation, precedes_records=True))
+    return Destination(creation.zone, creation.zone_class, replace(creation, precedes_records=True))
 
 
-def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
+def requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
     """Return the source's SOA and NS records, with the name servers that the user asked for instead."""
     servers = [parse_name_server(each, request.domain) for each in request.name_servers]
     return read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers)
@@ -388,7 +445,7 @@ def _require_same_settings(zone: StoredZone, request: ZoneRequest) -> None:
         raise CommandError(f"Zone {key} exists with the provider {provider}; {fix}")
 
 
-def _adopt(destination: _Destination, adoption: Manifest) -> _Destination:
+def _adopt(destination: Destination, adoption: Manifest) -> Destination:
     """Make a Zone refer to the cloud zone that the records come from."""
     if destination.creation:
         *classes, zone = destination.creation.objects
@@ -446,6 +503,8 @@ async def verify_import(
     client: Client, imported: ProposedImport, request: VerifyRequest, on_progress: ProgressCallback
 ) -> Comparison | None:
     """Compare a sample of an imported zone's answers with its records. Returns None if its servers cannot be found."""
+    if not imported.zone.is_readable:  # A team cannot find the name servers of a shared Zone.
+        return None
     key = imported.zone.key
     zone = await fetch_zone(client, key)
     request = replace(request, zone=key.name)

@@ -64,17 +64,26 @@ class Convergence:
         return frozenset(each.fqdn for each in self.unchanged).union(name for name, _ in self.left_alone)
 
 
-def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_listing: bool = False) -> Convergence:
+def plan_records(
+    source: ZoneImport,
+    editor: ZoneEditor,
+    *,
+    prune: bool,
+    is_own_listing: bool = False,
+    unwanted: Sequence[Record] = (),
+) -> Convergence:
     """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages.
 
     `is_own_listing` says that the source is the provider's listing of this zone. That has the records of Ingresses only
-    because we publish them, so they get no fallback. Raises PruningRefusedError.
+    because we publish them, so they get no fallback. `unwanted` are RecordSets to delete without pruning.
+
+    Raises PruningRefusedError.
     """
     doubt, unplaced = find_pruning_obstacle(source), list_unplaced(source)
     if prune and doubt:
         raise PruningRefusedError(doubt, source)
     extra = [] if doubt else find_extra(source, editor)
-    pruned = {each.key: each for each in extra} if prune else {}
+    pruned = {each.key: each for each in (extra if prune else unwanted)}
 
     plan = Convergence(extra=[] if prune else extra)
     disabled = _pair_disabled(source, editor)
@@ -85,12 +94,12 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_
             plan.left_alone[new.fqdn, new.type] = _DERIVED
         elif not is_own_listing and _needs_fallback(editor, new):
             _plan_fallback(plan, editor, new, source, unplaced)
-        elif old and _is_equal(old, new) and not (editor.is_own(old) and _lacks_adoption(old, new)):
+        elif old and is_equal(old, new) and not (editor.is_own(old) and _lacks_adoption(old, new)):
             if editor.is_own(old):
                 _plan_comment(plan, old, comment)
             elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
                 plan.left_alone[new.fqdn, new.type] = Writer(Origin.OTHER_WRITER, _name_holder(old))
-        elif obstacle := _find_obstacle(editor, new, leaving) or (
+        elif obstacle := find_obstacle(editor, new, leaving) or (
             old and _find_unread_value(old, new, source, unplaced)
         ):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
@@ -132,9 +141,9 @@ def _plan_disabled(plan: Convergence, editor: ZoneEditor, pairs: Sequence[tuple[
         if old is None:
             created = editor.build(new.name, new.type, _merge_fields(None, new), taken=written)
             plan.changes.append(Change(None, created).with_comment(comment))
-        elif old.disabled and _is_equal(old, new):
+        elif old.disabled and is_equal(old, new):
             _plan_comment(plan, old, comment)
-        elif _is_equal(old, new):
+        elif is_equal(old, new):
             plan.changes.append(editor.switch(old, True).with_comment(comment))
         elif _breaks_routing(old, new):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *_routing_obstacle(old)))
@@ -182,7 +191,7 @@ def _plan_fallback(
         plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         return
     plan.fallbacks.append(new)
-    if own and own.is_fallback and not own.disabled and _is_equal(own, new):
+    if own and own.is_fallback and not own.disabled and is_equal(own, new):
         _plan_comment(plan, own, comment)
         return
     # The records at the provider are those of the source, so there is nothing to adopt.
@@ -210,7 +219,7 @@ def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[
     pairs = [(new, editor.find_published(new.name, new.type)) for new in records]
     changed_types: dict[str, list[RecordType]] = {}
     for new, old in pairs:
-        if not _is_derived_here(new, editor) and (old is None or not _is_equal(old, new)):
+        if not _is_derived_here(new, editor) and (old is None or not is_equal(old, new)):
             changed_types.setdefault(new.name, []).append(new.type)
     for new, old in pairs:
         is_overridden = any(overrides(kind, new.type) for kind in changed_types.get(new.name, ()))
@@ -240,7 +249,12 @@ def _values(record: Record) -> set[bytes]:
     return {canonical_rdata(record.type.code, each) for each in record.rdatas}
 
 
-def _is_equal(old: Record, new: Record) -> bool:
+def list_answer(record: Record) -> list[object]:
+    """Return the TTL, the alias and the values as JSON that is equal for equal records."""
+    return [record.ttl, _alias(record), sorted(each.hex() for each in _values(record))]
+
+
+def is_equal(old: Record, new: Record) -> bool:
     """Compare the records without regard to order and case, and the provider options that the source sets."""
     has_options = _comparable_options(new).items() <= _comparable_options(old).items()
     return has_options and (old.ttl, _alias(old), _values(old)) == (new.ttl, _alias(new), _values(new))
@@ -258,11 +272,14 @@ def _alias(record: Record) -> dict[str, object]:
     return {**alias, "dnsName": record.alias.removesuffix(".")}
 
 
-def _find_obstacle(editor: ZoneEditor, new: Record, pruned: Collection[ObjectKey]) -> tuple[SkipReason, str] | None:
+def find_obstacle(
+    editor: ZoneEditor, new: Record, pruned: Collection[ObjectKey], *, keeps_routing: bool = True
+) -> tuple[SkipReason, str] | None:
+    """Return why `new` cannot be written. Without `keeps_routing`, it replaces any routing policy."""
     holder = editor.find(new.name, new.type)
     if holder and not editor.is_own(holder):
         return SkipReason.UNMANAGED, _describe_holder(holder)
-    if holder and _breaks_routing(holder, new):
+    if holder and keeps_routing and _breaks_routing(holder, new):
         return _routing_obstacle(holder)
     for other in editor.excluded_by(new.name, new.type):
         if not editor.is_own(other):

@@ -206,6 +206,12 @@ def _format_disabled(
     return lines
 
 
+def format_lines(record: Record, zone: ReadOnlyManifest) -> list[str]:
+    """Return the lines with which a zone file declares a stored RecordSet. Raises ZoneExportError."""
+    lines = _format_record_set(record.manifest, zone, record.domain, ExportOptions(is_stored=True))
+    return [DISABLED_PREFIX + each for each in lines] if record.disabled else lines
+
+
 def _format_record_set(
     manifest: ReadOnlyManifest, zone: ReadOnlyManifest, domain: Fqdn, options: ExportOptions
 ) -> list[str]:

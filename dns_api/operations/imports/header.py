@@ -62,7 +62,9 @@ class PatchHeader(Step):
         return ()  # What is served also depends on the RecordSets, so their step shows it.
 
     async def preview_objects(self, client: Client) -> Sequence[Manifest]:
-        return await self._patch(client, dry_run=True)
+        with suppress(Forbidden):  # A review for a user who may only read gets this far.
+            return await self._patch(client, dry_run=True)
+        return ()
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await self._patch(client, dry_run=True)
@@ -101,7 +103,7 @@ class HeaderPlan:
 
 
 async def plan_header(
-    client: Client, zone: StoredZone, zone_class: ZoneClass | None, request: ZoneRequest
+    client: Client, zone: StoredZone, zone_class: ZoneClass | None, request: ZoneRequest, *, is_read_only: bool
 ) -> HeaderPlan:
     """Plan the changes to the class of an existing Zone. Transfer rules and DNSSEC settings are never touched."""
     serial = request.apex.serial
@@ -136,7 +138,8 @@ async def plan_header(
 
     if is_source_ahead:
         plan.parameters.setdefault("soa", {})["minSerial"] = request.apex.parameters["soa"]["minSerial"]
-    if plan.parameters and (obstacle := await _find_class_obstacle(client, PatchHeader(zone, plan.parameters))):
+    patch = PatchHeader(zone, plan.parameters)
+    if plan.parameters and not is_read_only and (obstacle := await _find_class_obstacle(client, patch)):
         if request.with_class:
             raise CommandError(f"{obstacle}; omit --with-zone-class to import only the records")
         return keep_class(obstacle)
@@ -156,7 +159,7 @@ async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int 
 async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None:
     """Return the reason why an import must not change a Zone's class."""
     try:
-        if claim := await _find_class_claim(client, patch.zone):
+        if claim := await find_class_claim(client, patch.zone):
             return claim
         await patch.validate(client, is_thorough=True)
     except Forbidden:
@@ -164,7 +167,7 @@ async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None
     return None
 
 
-async def _find_class_claim(client: Client, zone: StoredZone) -> str | None:
+async def find_class_claim(client: Client, zone: StoredZone) -> str | None:
     """Say which tool manages a Zone's class, or which other Zone uses it. Raises KubeError."""
     key = zone.class_key
     zone_class = await client.get(ZONE_CLASSES, **key._asdict())
@@ -234,7 +237,7 @@ def _compare_name_servers(of_source: Sequence[str], of_zone: Set[str]) -> Unused
 
 async def _advise_on_class(client: Client, existing: StoredZone | None) -> str:
     with suppress(Forbidden, NotFound):
-        if existing and (claim := await _find_class_claim(client, existing)):  # --with-zone-class would be refused.
+        if existing and (claim := await find_class_claim(client, existing)):  # --with-zone-class would be refused.
             return f"{claim}, so an import cannot change them"
     return "to import them, use `zone import --with-zone-class`"
 

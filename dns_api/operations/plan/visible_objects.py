@@ -16,12 +16,14 @@ from lib.kube.errors import Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 
 
-async def list_visible_objects(client: Client, candidates: Iterable[str]) -> Objects:
+async def list_visible_objects(
+    client: Client, candidates: Iterable[str], kinds: Iterable[ResourceRef] = PARSERS
+) -> Objects:
     """List the objects of the namespaces in which the user has a role. On Kubernetes, only `candidates` are tried.
 
     Raises KubeError, including Forbidden if the user can read none, or only some of the kinds in one.
     """
-    refs = list(PARSERS)
+    refs = list(kinds)
     try:
         found = [
             each.items

@@ -24,6 +24,7 @@ from controllers.api.group import (
 from controllers.api.include import overrides
 from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.routing import ROUTING
+from controllers.api.sync_state import SYNC_ANNOTATION
 from controllers.api.traits import traits_of
 from controllers.api.ttl import DEFAULT_TTL_S
 from dns_api.operations.change.builder import build_record_set
@@ -52,6 +53,7 @@ _UNCOPIED_ANNOTATIONS: Final = (
     FALLBACK_ANNOTATION,
     CHANGED_BY_ANNOTATION,
     DELETED_BY_ANNOTATION,
+    SYNC_ANNOTATION,
     "kubectl.kubernetes.io/last-applied-configuration",
 )
 _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})

@@ -28,6 +28,7 @@ from controllers.api.group import (
 )
 from controllers.api.pause import LEASE_NAME
 from controllers.api.reverse import PTR_ANNOTATION
+from controllers.api.sync_state import SYNC_ANNOTATION
 from controllers.api.update_key import DYNAMIC_METADATA
 from dns_api.standalone.apiserver.request import RequestTarget, UserInfo
 from dns_api.standalone.resource import JsonObject, Resource
@@ -142,8 +143,11 @@ _UPDATE_KEYS: Final = (GROUP, "updatekeys")
 RULES: Final[Mapping[tuple[str, str], Rule]] = {
     # Without the annotation deleted-by, which would choose the name under which the history shows the owner's deletion.
     _RECORD_SETS: Rule(
-        _EDIT, _refers_to, metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS, CONFIRM_DELETION}
+        _EDIT,
+        _refers_to,
+        metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS, CONFIRM_DELETION, SYNC_ANNOTATION},
     ),
+    (GROUP, "syncstates"): Rule(_EDIT, _refers_to),
     (ENDPOINT_GROUP, "endpointrecordsets"): Rule(_EDIT, metadata=_NOTES | {PTR_ANNOTATION}),
     # A new Zone could have any domain, so it would not be the zone that the scope was meant for.
     _ZONES: Rule(

@@ -14,7 +14,7 @@ metadata:
     {{- end }}
 rules:
 - apiGroups: [dns.appthrust.io]
-  resources: [providers, zoneclasses, zones, recordsets, recordwithdrawals, recordwithdrawalwaivers, zoneunits, zonehistories{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
+  resources: [providers, zoneclasses, zones, recordsets, recordwithdrawals, recordwithdrawalwaivers, zoneunits, zonehistories, syncstates{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
   verbs: [get, list, watch]
 - apiGroups: [endpoint.dns.appthrust.io]
   resources: [endpointrecordsets]
@@ -37,7 +37,7 @@ metadata:
     {{- end }}
 rules:
 - apiGroups: [dns.appthrust.io]
-  resources: [recordsets{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
+  resources: [recordsets, syncstates{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
   verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [endpoint.dns.appthrust.io]
   resources: [endpointrecordsets]

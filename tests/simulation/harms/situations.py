@@ -21,7 +21,7 @@ from tests.simulation.harms.writers import (
 from tests.simulator.cluster import INTERNAL_GROUP, PRIMARY_PORT, Object
 from tests.simulator.monitors import Validator
 from tests.simulator.paths import UpdatePath
-from tests.simulator.site import ANCHOR, HOSTED, PLATFORM, SHOP, Change, Site, View, only, provider_ref
+from tests.simulator.site import ANCHOR, ANCHOR_ADDRESS, HOSTED, PLATFORM, SHOP, Change, Site, View, only, provider_ref
 
 ADDRESS, OTHER_ADDRESS, PRIVATE_ADDRESS = "198.18.0.1", "198.18.0.2", "10.0.0.5"
 NAME_SERVER = "ns-example.example.test"
@@ -198,6 +198,12 @@ def _(writer):
     prepare(writer, record("*"))
     create_zone(writer, "lab.example.test")
     return not serves(writer.view, record("db.lab"))
+
+
+@harm("A second Zone for a domain", r"already (exists|uses)", checks.second_zones)
+def _(writer):
+    create_zone(writer, "example.test")
+    return not serves(writer.view, record(ANCHOR, ANCHOR_ADDRESS))
 
 
 @harm("A child in another view takes sources", r"frozen", checks.sources_of_other_views)

@@ -37,7 +37,7 @@ from dns_api.operations.change.checks.records import (
     rejected_records,
     unchecked_health,
 )
-from dns_api.operations.change.checks.settings import earlier_credentials, lost_grants, risky_settings
+from dns_api.operations.change.checks.settings import earlier_credentials, lost_grants, risky_settings, second_zones
 from dns_api.operations.change.concern import Concern
 
 CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
@@ -56,6 +56,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     public_reverse_zones,
     private_zones_on_public_servers,
     rejected_records,
+    second_zones,
     lost_grants,
     risky_settings,
     guarded_zones,

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import AsyncIterator
 
 from controllers.api.proxy import PROXIABLE_TYPES
+from controllers.api.sync_state import read_mark
 from controllers.api.traits import traits_of
-from dns_api.operations.change.checks.evidence import Evidence
+from dns_api.operations.change.checks.evidence import MAX_LISTED, Evidence
 from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.proposal import Fate
 from dns_api.operations.change.proxy_warnings import find_proxy_warnings
-from dns_api.operations.change.records import split_replacements
-from dns_api.operations.read.store import Owner
+from dns_api.operations.change.records import Change, split_replacements
+from dns_api.operations.read.store import Owner, Record, short_name
 from dns_api.operations.read.switches import find_health_warnings
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
 
 
 async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -74,10 +78,26 @@ async def unchecked_health(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Warn if the change edits or deletes a record that a source, GitOps tool or update key may write again."""
+    """Warn if the change edits or deletes a record that a source, GitOps tool or update key may write again.
+
+    A sync does not write its records again, but reports the edit at each run until its directory has the edit too.
+    """
     for old in (each.old for each in evidence.changes):
         if old and old.owner and old.derivation is None:
             yield Concern(describe_override(str(old), old.owner))
+    synced: dict[ObjectKey, list[Record]] = defaultdict(list)
+    for change in (
+        each for effect in evidence.having(Fate.KEPT) if not effect.is_from_directory for each in effect.changes
+    ):
+        if change.old and _edits_answer(change) and (mark := read_mark(change.old.meta.annotations)):
+            synced[mark.directory].append(change.old)
+    for directory, records in synced.items():
+        problem = f"the directory {short_name(directory)} in Git has {format_list(records, MAX_LISTED)}"
+        yield Concern(f"{problem}; its sync keeps this change, so make it there too")
+
+
+def _edits_answer(change: Change) -> bool:
+    return change.new is None or change.old is None or change.new.format_lines() != change.old.format_lines()
 
 
 async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 from dns_api.operations.change.checks.evidence import Evidence
-from dns_api.operations.change.concern import Concern
+from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.proposal import Fate
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.credentials import list_credentials
+from dns_api.operations.read.objects import StoredZone, parse_conditions, servers_of
+from dns_api.operations.read.selection import with_domain
 
 
 async def lost_grants(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -45,3 +47,26 @@ async def earlier_credentials(evidence: Evidence) -> AsyncIterator[Concern]:
     for each in (await list_credentials(evidence.reader, created)).found:
         problem = f"{each} already exists for Zone {each.zone}, and gets access to the new zone"
         yield Concern(f"{problem}; if it should not, run `{each.revoke_command}`")
+
+
+def _is_served(zone: StoredZone) -> bool:
+    return bool(zone.status.name_servers) and not zone.deleting and not parse_conditions(zone.manifest).is_rejected
+
+
+async def second_zones(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Reject a new Zone whose domain another Zone has on the same name servers, or in the same account."""
+    created = evidence.having(Fate.CREATED)
+    stored = await evidence.read_zones(with_domain({each.zone.domain for each in created})) if created else []
+    leaving = {each.zone.key for each in evidence.having(Fate.DELETED, Fate.RELEASED)}
+    # A Zone that is not served may be waiting for the domain itself, or be about to lose it.
+    served = [each for each in stored if _is_served(each) and each.key not in leaving]
+    holders = [(each, servers_of(each)) for each in served]
+    for effect in created:
+        zone = effect.zone
+        for other, servers in (each for each in holders if each[0].domain == zone.domain and each[0].key != zone.key):
+            if effect.zone_class and (servers.are_shared_with(effect.servers) or other.class_key == zone.class_key):
+                problem = f"a zone for {zone.domain} already exists there as {other.key}, so Zone {zone.key} would not be served"
+                yield Concern(
+                    f"{problem}; use that Zone, or choose another server group for a second view", Severity.REJECTION
+                )
+        holders.append((zone, effect.servers))

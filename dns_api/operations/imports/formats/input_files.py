@@ -153,6 +153,12 @@ class InputFiles(ReadBudget):
             self.limits.check(self._measure_yaml(path), Location(str(path), 1))
             return construct_yaml(self._compose(path, 0))
 
+    def locate_keys(self, path: Path) -> dict[str, Location]:
+        """Return the line of each top-level key of a YAML file that `load_yaml` has read."""
+        mappings = (each for each in self._compose(path, 0) if isinstance(each, yaml.MappingNode))
+        keys = (key for each in mappings for key, _ in each.value)
+        return {str(key.value): Location(str(path), key.start_mark.line + 1) for key in keys}
+
     def _read_yaml_text(self, path: Path) -> str:
         if path not in self._yaml_texts:
             text = decode_text(self.read_bytes(path), str(path))

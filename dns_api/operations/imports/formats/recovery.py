@@ -9,6 +9,7 @@ from __future__ import annotations
 import copy
 import io
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -18,6 +19,7 @@ from typing import Final
 
 import dns.exception
 import dns.name
+import dns.rdatatype
 
 from lib.zonemodel.name import WireName, is_within
 from lib.zonemodel.presentation import format_name
@@ -30,6 +32,7 @@ from lib.zonemodel.zonefile.reader import (
     EntryTokenizer,
     IncludedFiles,
     Location,
+    ParsedRecord,
     TtlState,
     ZoneFileError,
     ZoneReader,
@@ -89,12 +92,28 @@ def parse_fragment(text: str, origin: str, name: str, unparsed: list[UnparsedRec
     return build_zone(reader.read_sets(unparsed, warnings), WireName(apex.to_digestable()), warnings)
 
 
+def locate_records(
+    text: str, origin: str, path: Path, files: IncludedFiles
+) -> Iterator[tuple[WireName, str, Location]]:
+    """Yield the owner, the type and the line of each entry of a master file, as far as the file can be read."""
+    unparsed: list[UnparsedRecord] = []
+    with suppress(ZoneFileError):
+        apex = parse_origin(origin, Location(str(path), 1))
+        reader = _FragmentReader(text, str(path), apex, path.parent, files=files, ttl=TtlState(default_s=0))
+        for record in reader.read_records(unparsed):
+            yield record.owner, dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype)), record.location
+    yield from ((each.owner, each.type, Location(each.error.file, each.error.line)) for each in unparsed if each.owner)
+
+
 class _RecoveringReader(ZoneReader):
-    def read_sets(self, unparsed: list[UnparsedRecord], warnings: list[str]) -> RRsets:
+    def read_records(self, unparsed: list[UnparsedRecord]) -> Iterator[ParsedRecord]:
         self._unparsed = unparsed
         self._apex = self._origin
+        return self.records()
+
+    def read_sets(self, unparsed: list[UnparsedRecord], warnings: list[str]) -> RRsets:
         sets: RRsets = {}
-        for record in self.records():
+        for record in self.read_records(unparsed):
             try:
                 add_record(sets, record, warnings)
             except ZoneFileError as error:

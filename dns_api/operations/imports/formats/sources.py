@@ -32,7 +32,7 @@ from lib.zonemodel.zonefile.budget import LimitError
 from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
 
 _INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
-_NOT_A_ZONE: Final = re.compile(
+NOT_A_ZONE: Final = re.compile(
     r"\.(jnl|jbk|key|keys|private|state|conf|md|sh|py|bak|orig)$|~$|^(dsset-|named\.conf|README|LICENSE|Makefile)"
 )
 _ZONE_FILE_NAME: Final = re.compile(r"(?:db\.)?(.*?)(?:\.(?:zone|db|txt|hosts|dns))?(?:\.signed)?\.?")
@@ -66,7 +66,7 @@ def read_zones(
         origin = _parse_origin(origin)
     except CommandError as error:
         return FoundZones(errors=[f"invalid origin {origin!r}: {error}"])
-    reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope.around(path, allowed)))
+    reader = SourceReader(default_ttl_s, origin, InputFiles(ReadScope.around(path, allowed)))
     with reader.stop_at_limit(), reader.report_errors(str(path)):
         if is_dir(path):
             reader.read_directory(path)
@@ -83,7 +83,7 @@ def read_piped_zones(
         origin = _parse_origin(origin)
     except CommandError as error:
         return FoundZones(errors=[f"invalid origin {origin!r}: {error}"])
-    reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope(tuple(map(Path.resolve, allowed))), stream))
+    reader = SourceReader(default_ttl_s, origin, InputFiles(ReadScope(tuple(map(Path.resolve, allowed))), stream))
     with reader.stop_at_limit(), reader.report_errors(STANDARD_INPUT):
         reader.read_piped(origin)
     return _finish(reader.found, origin, STANDARD_INPUT)
@@ -128,7 +128,9 @@ def _drop_ambiguous(found: FoundZones) -> None:
         found.zones = [each for each in found.zones if each.origin != origin]
 
 
-class _Reader:
+class SourceReader:
+    """A reader that collects the zones and errors of some files in `found`."""
+
     def __init__(self, default_ttl_s: int | None, selected: str | None, files: InputFiles) -> None:
         self._files = files
         self.found = FoundZones()
@@ -157,7 +159,7 @@ class _Reader:
 
     def read_named_file(self, path: Path, origin: str | None) -> None:
         self._files.reserve_files([(path, self._files.find_syntax(path))])
-        self._read_file(path, origin, allows_fragment=True)
+        self.read_file(path, origin, allows_fragment=True)
 
     def read_piped(self, origin: str | None) -> None:
         syntax = self._files.find_syntax(PIPED)
@@ -169,7 +171,7 @@ class _Reader:
         else:
             self.read_named_file(PIPED, origin)
 
-    def _read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
+    def read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
         """Read one file. Only one that the user names can be a fragment: in a directory, it is more likely damaged."""
         syntax = self._files.find_syntax(path)
         if syntax is not Syntax.MASTER_FILE:
@@ -192,7 +194,7 @@ class _Reader:
         except ZoneFileError as error:
             header = _WINDOWS_HEADER.search(self._files.read_text(path)[:1000])
             stated = (header[1] or header[2]) if header else None
-            named = None if _NOT_A_ZONE.search(path.name) else origin_from_file_name(path.name)
+            named = None if NOT_A_ZONE.search(path.name) else origin_from_file_name(path.name)
             lacks_origin = origin is None and (NO_ORIGIN in error.message or error.message == NO_FRAGMENT_ORIGIN)
             if not lacks_origin or not (stated or named):
                 raise
@@ -225,7 +227,7 @@ class _Reader:
     def _read_octodns_file(self, path: Path, documents: Sequence[Any], origin: str | None) -> None:
         """Read a file of an octoDNS zone. Without an `origin`, the file name determines the domain."""
         entries = list(octodns.list_entries(documents, str(path), self._octodns))
-        is_part = str(path) != STANDARD_INPUT and self._is_split_zone(path.absolute().parent)
+        is_part = str(path) != STANDARD_INPUT and self.is_split_zone(path.absolute().parent)
         if is_part and origin is None:
             raise ZoneImportError("the file is one part of a split octoDNS zone; import its directory")
         if entries and not any("type" in each.data for each in entries):
@@ -251,41 +253,41 @@ class _Reader:
                 self.found.zones.append(configuration.read_zone(domain))
 
     def read_directory(self, directory: Path) -> None:
-        if self._is_split_zone(directory):
-            self._files.reserve_files(self._list_files([directory]))
-            self._read_split_zone(directory, self._selected or directory.name)
+        if self.is_split_zone(directory):
+            self._files.reserve_files(self.list_files([directory]))
+            self.read_split_zone(directory, self._selected or directory.name)
             return
         paths = [each for each in self._files.list_directory(directory) if not each.name.startswith(".")]
-        configurations = [each for each in paths if self._is_configuration_file(each)]
+        configurations = [each for each in paths if self.is_configuration_file(each)]
         if len(configurations) > 1:
             raise ZoneImportError(f"there are several octoDNS configurations; name one, such as {configurations[0]}")
         if configurations:
             self.read_named_file(configurations[0], None)
             return
 
-        included = {each for path in paths for each in self._included_files(path)}
+        included = {each for path in paths for each in self.included_files(path)}
         paths = [each for each in paths if each.resolve() not in included]
-        self._files.reserve_files(self._list_files(paths))
+        self._files.reserve_files(self.list_files(paths))
         for path in paths:
             with self.report_errors(str(path)):
                 self._read_entry(path)
 
-    def _list_files(self, entries: Iterable[Path]) -> list[tuple[Path, Syntax]]:
+    def list_files(self, entries: Iterable[Path]) -> list[tuple[Path, Syntax]]:
         """Return the files that `_read_entry` reads for these entries of a directory."""
         files: list[tuple[Path, Syntax]] = []
         for path in entries:
             with _ignore_errors():
-                if self._is_split_zone(path):
+                if self.is_split_zone(path):
                     files += ((each, Syntax.YAML) for each in self._files.list_directory(path, ".yaml"))
                 elif _may_be_zone(path):
                     files.append((path, self._files.find_syntax(path)))
         return files
 
-    def _is_split_zone(self, path: Path) -> bool:
+    def is_split_zone(self, path: Path) -> bool:
         """Return whether a directory holds one octoDNS zone, by the convention of naming it `DOMAIN.`."""
         return path.name.endswith(".") and is_dir(path) and bool(self._files.list_directory(path, ".yaml"))
 
-    def _is_configuration_file(self, path: Path) -> bool:
+    def is_configuration_file(self, path: Path) -> bool:
         if path.suffix.lower() in YAML_SUFFIXES and is_file(path):
             with _ignore_errors():
                 # Parsing every zone here would delay the refusal of a directory that is too large.
@@ -293,7 +295,7 @@ class _Reader:
                 return may_be and any(map(is_configuration, self._files.load_yaml(path)))
         return False
 
-    def _included_files(self, path: Path) -> list[Path]:
+    def included_files(self, path: Path) -> list[Path]:
         included = []
         with _ignore_errors():
             for name in set(_INCLUDE.findall(self._files.read_text(path))) if _may_be_zone(path) else ():
@@ -302,14 +304,14 @@ class _Reader:
         return included
 
     def _read_entry(self, path: Path) -> None:
-        if self._is_split_zone(path):
-            self._read_split_zone(path, path.name)
+        if self.is_split_zone(path):
+            self.read_split_zone(path, path.name)
         elif not _may_be_zone(path):
             self.found.notes.append(f"{path} is not read, because it does not look like a zone file")
         else:
-            self._read_file(path, None)
+            self.read_file(path, None)
 
-    def _read_split_zone(self, directory: Path, domain: str) -> None:
+    def read_split_zone(self, directory: Path, domain: str) -> None:
         paths = self._files.list_directory(directory, ".yaml")
         entries = [each for path in paths for each in octodns.read_entries(path, self._octodns, self._files)]
         self.found.zones.append(octodns.build_zone(domain, entries))
@@ -335,7 +337,7 @@ def _is_google_list(items: Sequence[Any]) -> bool:
 
 
 def _may_be_zone(path: Path) -> bool:
-    return is_file(path) and not _NOT_A_ZONE.search(path.name)
+    return is_file(path) and not NOT_A_ZONE.search(path.name)
 
 
 @contextmanager

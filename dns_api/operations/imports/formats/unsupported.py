@@ -55,6 +55,12 @@ def require_master_format(text: str, name: str) -> None:
     raise Location(name, 1).error(f"{problem}; `dns-api zone import` reads {SUPPORTED_FORMATS}")
 
 
+def has_mostly_entries(text: str) -> bool:
+    """Return whether most lines at the start of a text have the form of a record or a directive."""
+    lines = [each[0] for each in islice(_LINE.finditer(text), _SAMPLE_LINES)]
+    return 2 * sum(map(_is_entry, lines)) > len(lines)
+
+
 def _name_format(line: str) -> str | None:
     return next((title for title, pattern in _FORMATS.items() if pattern.match(line)), None)
 

@@ -103,7 +103,7 @@ class Operation:
 # addresses that a change of a Zone makes public, see tests/simulation/test_previews.py.
 UNPREDICTED = checks.rejected_records, checks.guarded_zones, checks.private_data
 # Each predicts a controller's rule. For the first two, see tests/conformance/test_existing_zones.py.
-REFUSING = checks.retained_records, checks.name_server_addresses, checks.rejected_records
+REFUSING = checks.retained_records, checks.name_server_addresses, checks.rejected_records, checks.second_zones
 FIELDS = {"name": "{name}", "type": "{type}", "values": "{value}"}
 OPERATIONS = {
     "add": Operation("add", "record add {name}.z.test {type} {value} --zone z", "/record", FIELDS),
@@ -332,6 +332,12 @@ SITUATIONS = [
         "gets private addresses",
         new=content("nas", "10.0.0.5"),
         others=PUBLIC_VIEW,
+    ),
+    Situation(
+        "create",
+        checks.second_zones,
+        "z.test already exists",
+        others=[zone("other/y", state=SERVED | {"nameServers": ["ns.example.net"]}, domainName="z.test")],
     ),
     Situation("create", checks.earlier_credentials, "gets access to the new zone", others=OLD_KEYS),
     Situation(

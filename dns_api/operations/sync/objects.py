@@ -1,0 +1,336 @@
+"""Planning the manifests of a directory: those of Zones, classes and other objects, and the validation of RecordSets.
+
+As with records, a manifest that has not changed since the last sync is not applied again. So an eviction or a grant
+that someone has made with a command survives an unrelated merge. A sync deletes none of these objects.
+"""
+
+from __future__ import annotations
+
+import base64
+import copy
+import json
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from controllers.api.condition import ConditionStatus
+from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from dns_api.operations.change.diff import Row, Section
+from dns_api.operations.change.manifests import ApplyOptions, Write, apply_documents, overlay
+from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
+from dns_api.operations.change.records import Change, is_served
+from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.change.waiting import as_wait
+from dns_api.operations.change.writes import read_effects
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.store import find_owner
+from dns_api.operations.read.waiting import wait_for
+from dns_api.operations.sync.edits import digest_of
+from dns_api.operations.sync.state import State
+from lib.base.timestamp import format_now
+from lib.kube.client import Client
+from lib.kube.discovery import Discovery
+from lib.kube.documents import Document, DocumentError, select_definitions
+from lib.kube.errors import Forbidden, NotFound, ResourceNotServed
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef
+
+if TYPE_CHECKING:
+    from dns_api.operations.plan.simulated_apply import DryRun
+
+_SIMULATED: Final = (NAMESPACES, PROVIDERS, ZONE_CLASSES, ZONES)
+_NO_DIGEST: Final = "-"
+"""Stands for the digest of a Secret, from which everyone with the role view could guess a weak password."""
+
+
+@dataclass(frozen=True, slots=True)
+class Declared:
+    """A manifest with its namespace, and the stored object. `is_readable` is false if the user may not get that."""
+
+    document: Document
+    ref: ResourceRef
+    live: Manifest | None
+    is_readable: bool = True
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey.parse(self.document.content)
+
+    @property
+    def subject(self) -> str:
+        """The object's line in the SyncState."""
+        return f"{self.ref.api_version} {self.ref.kind} {self.key.namespace}/{self.key.name}"
+
+    @property
+    def digest(self) -> str:
+        return _NO_DIGEST if self.ref == SECRETS else digest_of(_content_of(self.document.content))
+
+    @property
+    def differs(self) -> bool:
+        """Whether the stored object lacks something that the manifest declares."""
+        stored = _content_of(self.live or {})
+        return self.live is None or overlay(stored, _content_of(self.document.content)) != stored
+
+    def __str__(self) -> str:
+        return f"{self.ref.kind} {self.key}"
+
+
+def _content_of(manifest: Manifest) -> Manifest:
+    """Return what a manifest declares, in the form in which the API server stores it."""
+    content = {
+        name: each for name, each in manifest.items() if name not in ("apiVersion", "kind", "metadata", "status")
+    }
+    content |= {name: each for name, each in manifest.get("metadata", {}).items() if name in ("labels", "annotations")}
+    if isinstance(texts := content.pop("stringData", None), dict):
+        encoded = {name: base64.b64encode(str(each).encode()).decode() for name, each in texts.items()}
+        content["data"] = overlay(content.get("data"), encoded)
+    return content
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyObjects(Step):
+    """Apply manifests. `writes` has the result of each, and `zone_effects` what that means for the zones."""
+
+    declared: Sequence[Declared]
+    writes: Sequence[Write]
+    zone_effects: Sequence[Effect] = ()
+    new_namespaces: frozenset[str] = frozenset()
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.declared
+
+    def _list_changed(self) -> Iterator[tuple[Declared, list[Row]]]:
+        for declared, write in zip(self.declared, self.writes, strict=True):
+            if rows := list(_compare(declared, write)):
+                yield declared, rows
+
+    def deeds(self) -> Sequence[Deed]:
+        changed = (each for each, _ in self._list_changed())
+        return [Deed(Verb.SAVE if each.live or not each.is_readable else Verb.CREATE, str(each)) for each in changed]
+
+    def effects(self) -> Sequence[Effect]:
+        return self.zone_effects
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(rows, each.document.location) for each, rows in self._list_changed()]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return [each.manifest for each in self.writes if each.ref != SECRETS]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await _apply(client, [each for each in self.declared if each.key.namespace not in self.new_namespaces], True)
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        applied = await _apply(context.client, self.declared, False)
+        zones = [each.manifest for each in applied if each.ref == ZONES]
+        return as_wait(partial(wait_for, context.client, ZONES, zones, is_served)) if zones else None
+
+
+async def _apply(client: Client, declared: Sequence[Declared], is_dry_run: bool) -> list[Write]:
+    options = ApplyOptions("", dry_run=is_dry_run, force=True)
+    writes = []
+    async for result in apply_documents(client, [copy.deepcopy(each.document) for each in declared], options):
+        if isinstance(result, DocumentError):
+            raise CommandError(str(result))
+        writes.append(result.write)
+    return writes
+
+
+def _compare(declared: Declared, write: Write) -> Iterator[Row]:
+    from controllers.core.preview.zone_diff import diff_fields  # Slow to import.
+
+    if declared.ref == SECRETS or not declared.is_readable:
+        if declared.differs:
+            yield Row(str(declared), "", (), (), ["its content is not shown"])
+        return
+    changes = list(diff_fields(_content_of(write.old or {}), _content_of(write.manifest)))
+    for change in changes:
+        old, new = ([] if each is None else [json.dumps(each)] for each in (change.before, change.after))
+        yield Row(f"{declared} {change.field}", "", old, new)
+    if not changes and write.old is None:
+        yield Row(declared.ref.kind, "", (), [str(declared.key)])
+
+
+@dataclass(slots=True)
+class ObjectPlan:
+    """What a sync does with the manifests of a directory.
+
+    Attributes:
+        applied: The manifests to apply, each with its result.
+        zones: The declared Zones as they will be stored. `classes` has the same for the ZoneClasses that change.
+        record_sets: The RecordSet manifests, with the defaults of the API server.
+        differing: The objects that a sync takes over although they differ from their manifests.
+        unchecked: The objects that the user may not read.
+    """
+
+    applied: list[tuple[Declared, Write]] = field(default_factory=list)
+    zones: dict[ObjectKey, Manifest] = field(default_factory=dict)
+    classes: dict[ObjectKey, Manifest] = field(default_factory=dict)
+    record_sets: list[Document] = field(default_factory=list)
+    digests: dict[str, str] = field(default_factory=dict)
+    differing: list[str] = field(default_factory=list)
+    unchecked: list[str] = field(default_factory=list)
+    leftovers: list[CommandError] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
+
+    def list_written(self, ref: ResourceRef) -> dict[ObjectKey, Write]:
+        return {declared.key: write for declared, write in self.applied if declared.ref == ref}
+
+    @property
+    def new_namespaces(self) -> frozenset[str]:
+        return frozenset(key.name for key, write in self.list_written(NAMESPACES).items() if write.old is None)
+
+    async def build_steps(self, reader: Reader) -> list[Step]:
+        """Return the step for the Namespaces, which all others may need, and the step for the rest."""
+        steps: list[Step] = []
+        for is_namespace in (True, False):
+            applied = [each for each in self.applied if (each[0].ref == NAMESPACES) is is_namespace]
+            writes = [write for _, write in applied]
+            effects = (
+                await read_effects(reader, writes) if any(each.ref in (ZONES, ZONE_CLASSES) for each in writes) else ()
+            )
+            steps.append(ApplyObjects([each for each, _ in applied], writes, effects, self.new_namespaces))
+        return steps
+
+
+async def plan_objects(
+    reader: Reader, documents: Sequence[Document], state: State, *, overwrite: bool, is_dry_run: bool
+) -> ObjectPlan:
+    """Validate the manifests, and decide which to apply. Raises KubeError."""
+    documents, conflicts = select_definitions(documents, reader.namespace)
+    plan, discovery, pending = ObjectPlan(errors=list(map(str, conflicts))), Discovery(reader.client), list[Declared]()
+    record_sets = [
+        each for each in documents if each.kind == RECORD_SETS.kind and each.api_version == RECORD_SETS.api_version
+    ]
+    locations = {each.location for each in record_sets}
+    for document in (each for each in documents if each.location not in locations):
+        try:
+            declared = await _read_live(reader, discovery, document)
+        except (ResourceNotServed, CommandError) as error:
+            plan.errors.append(f"{document.location}: {error}")
+            continue
+        plan.digests[declared.subject] = declared.digest
+        if declared.ref == ZONES and declared.live:
+            plan.zones[declared.key] = declared.live
+        if _needs_apply(
+            plan, declared, state.digests.get(declared.subject), overwrite=overwrite, is_dry_run=is_dry_run
+        ):
+            pending.append(declared)
+    if pending or record_sets:
+        await _simulate(reader, plan, pending, record_sets)
+    adopted = (each for each in plan.applied if each[0].live and each[0].subject not in state.digests)
+    plan.differing = [str(declared) for declared, write in adopted if any(_compare(declared, write))]
+    removed = [each for each in state.digests if each not in plan.digests]
+    plan.leftovers += [each async for each in _describe_removed(reader.client, discovery, removed)]
+    return plan
+
+
+async def _read_live(reader: Reader, discovery: Discovery, document: Document) -> Declared:
+    known = (
+        each
+        for each in (*_SIMULATED, SECRETS)
+        if (each.api_version, each.kind) == (document.api_version, document.kind)
+    )
+    ref = next(known, None) or await discovery.resolve_kind(document.api_version, document.kind)
+    document = copy.deepcopy(document)
+    if problem := ApplyOptions(reader.namespace).resolve_namespace(ref, document.content["metadata"]):
+        raise CommandError(problem)
+    try:
+        return Declared(document, ref, await reader.client.get(ref, **ObjectKey.parse(document.content)._asdict()))
+    except NotFound:
+        return Declared(document, ref, None)
+    except Forbidden:
+        return Declared(document, ref, None, is_readable=False)
+
+
+def _needs_apply(plan: ObjectPlan, declared: Declared, last: str | None, *, overwrite: bool, is_dry_run: bool) -> bool:
+    """Decide about one manifest, whose digest at the last sync was `last`, and note in `plan` why it is not applied."""
+    is_secret = declared.ref == SECRETS
+    if not declared.is_readable:
+        is_skipped = last == declared.digest and (is_dry_run or not is_secret)
+        if is_skipped and is_secret:
+            plan.unchecked.append(str(declared))
+        return not is_skipped
+    if declared.live and (owner := find_owner(declared.live)):
+        if declared.differs:
+            plan.errors.append(f"{declared.document.location}: {declared} is managed by {owner.name}; {owner.hint}")
+        return False
+    if last != declared.digest or is_secret or overwrite or not declared.differs:
+        return declared.differs or last != declared.digest
+    fate = "changed" if declared.live else "deleted"
+    problem = f"{declared} was {fate} after the last sync, and stays so"
+    plan.leftovers.append(CommandError(problem, f"commit that to {declared.document.location}, or use --overwrite"))
+    return False
+
+
+async def _simulate(
+    reader: Reader, plan: ObjectPlan, pending: Sequence[Declared], record_sets: Sequence[Document]
+) -> None:
+    """Validate manifests without the API server, which would need the right to write, and add them to `plan`."""
+    from dns_api.operations.plan.simulated_apply import DryRun  # Slow to import, and zone files need neither.
+    from dns_api.operations.plan.visible_objects import list_visible_objects
+
+    documents = [*(each.document for each in pending if each.ref in _SIMULATED and each.is_readable), *record_sets]
+    named = (each.content["metadata"].get("namespace") for each in documents)
+    has_zones = any(each.ref in (ZONES, ZONE_CLASSES) for each in pending)
+    kinds = (*_SIMULATED, ZONE_UNITS) if has_zones else _SIMULATED
+    objects = await list_visible_objects(reader.client, [reader.namespace, *filter(None, named)], kinds)
+    options = ApplyOptions(reader.namespace, dry_run=True, force=True)
+    dry_run = DryRun(objects, options, format_now(), is_filtered=not await reader.can_list_all(ZONES))
+    plan.errors += (str(each) for each in await dry_run.run(documents) if isinstance(each, DocumentError))
+
+    for declared in pending:
+        given = declared.document.content
+        write = dry_run.writes.get((declared.ref, declared.key))
+        plan.applied.append((declared, write or Write(declared.ref, declared.live, overlay(declared.live, given))))
+    plan.zones |= {key: each.manifest for (ref, key), each in dry_run.writes.items() if ref == ZONES}
+    plan.classes = {key: each.manifest for (ref, key), each in dry_run.writes.items() if ref == ZONE_CLASSES}
+    for document in record_sets:
+        identity = document.identity(reader.namespace)
+        if write := dry_run.writes.get((RECORD_SETS, ObjectKey(identity.namespace, identity.name))):
+            metadata = document.content["metadata"] | {"namespace": identity.namespace}
+            content = document.content | {"metadata": metadata, "spec": write.manifest["spec"]}
+            plan.record_sets.append(replace(document, content={k: v for k, v in content.items() if k != "status"}))
+    if has_zones:
+        plan.errors += _find_refused_zones(dry_run, {each.key: each for each in pending if each.ref == ZONES})
+
+
+def _find_refused_zones(dry_run: DryRun, zones: Mapping[ObjectKey, Declared]) -> Iterator[str]:
+    """Yield an error for each written Zone that the manager would not accept, as far as the user can see its class."""
+    from controllers.core.preview.zone_diff import make_plan
+
+    after = dry_run.after
+    judged = [
+        key
+        for key, zone in after.zones.items()
+        if key in zones
+        and ObjectKey("", zone.spec.zone_class_ref.resolve_key(key.namespace).namespace) in after.namespaces
+    ]
+    for diff in make_plan(dry_run.before, after, named_zones=judged).zones:
+        if diff.key in judged and diff.result and diff.result.status is not ConditionStatus.TRUE:
+            yield f"{zones[diff.key].document.location}: Zone {diff.key} would be refused: {diff.result.message}"
+
+
+async def _describe_removed(
+    client: Client, discovery: Discovery, subjects: Sequence[str]
+) -> AsyncIterator[CommandError]:
+    """Yield a leftover for each object that still exists although its manifest has left the directory."""
+    for subject in subjects:
+        api_version, kind, path = subject.split(" ", 2)
+        key = ObjectKey(*path.split("/", 1))
+        with suppress(NotFound, ResourceNotServed):
+            ref = await discovery.resolve_kind(api_version, kind)
+            with suppress(Forbidden):
+                await client.get(ref, **key._asdict())
+            command = f"dns-api delete {ref.plural} {key.name}" + (f" -n {key.namespace}" if key.namespace else "")
+            if ref == ZONES:
+                command = format_zone_deletion(key)
+            yield CommandError(f"{kind} {key} stays, although its manifest is gone", f"to delete it, run `{command}`")
+
+
+def format_zone_deletion(zone: ObjectKey) -> str:
+    return f"dns-api zone delete {zone} --with-records"

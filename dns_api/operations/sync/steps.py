@@ -1,0 +1,88 @@
+"""The steps with which a sync writes RecordSets."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, fields, replace
+
+from dns_api.operations.change.diff import Section
+from dns_api.operations.change.proposal import Effect, Step, WriteContext
+from dns_api.operations.change.records import Change, apply_changes, check_changes, split_replacements
+from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.imports.apply import ImportRecords
+from dns_api.operations.read.store import short_name
+from dns_api.operations.sync.zone import FIELD_MANAGER
+from lib.base.text import pluralize
+from lib.kube.client import Client
+
+
+@dataclass(frozen=True, slots=True)
+class SyncRecords(ImportRecords):
+    """The records of one zone among several.
+
+    Attributes:
+        is_zone_changed: Whether an earlier step writes the Zone, its class or the records' namespace. Neither a dry run
+            nor the prediction for an edit would know of that, so both are left out.
+    """
+
+    is_zone_changed: bool = False
+
+    @classmethod
+    def of(cls, step: ImportRecords, *, is_zone_changed: bool) -> SyncRecords:
+        return cls(**{each.name: getattr(step, each.name) for each in fields(step)}, is_zone_changed=is_zone_changed)
+
+    def deeds(self) -> Sequence[Deed]:
+        names = {str(each.record) for each in self.records.changes}
+        # A result lists equal deeds once, and two zones can both save two record sets.
+        return [
+            each if each.subject in names else replace(each, subject=f"{each.subject} in {self.zone.domain}")
+            for each in super().deeds()
+        ]
+
+    def effects(self) -> Sequence[Effect]:
+        return [replace(each, is_from_directory=True) for each in super().effects()]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(self.rows, f"Zone {short_name(self.zone.key)}")]
+
+    def assume_valid(self) -> Sequence[Change]:
+        changes = () if self.is_zone_changed else split_replacements(self.records.changes)
+        return list(map(_with_next_generation, changes))
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return () if self.is_zone_changed else await super().validate(client, is_thorough=is_thorough)
+
+
+def _with_next_generation(change: Change) -> Change:
+    old, new = change.old, change.new
+    if old is None or new is None or old.manifest["spec"] == new.manifest["spec"]:
+        return change
+    metadata = new.manifest["metadata"] | {"generation": old.meta.generation + 1}
+    return replace(change, new=replace(new, manifest=new.manifest | {"metadata": metadata}))
+
+
+@dataclass(frozen=True, slots=True)
+class MarkRecords(Step):
+    """Annotate RecordSets whose records stay as they are. `taken_over` of them were not the directory's before."""
+
+    changes: Sequence[Change]
+    domain: str
+    taken_over: int
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.changes
+
+    def deeds(self) -> Sequence[Deed]:
+        subject = f"{pluralize(self.taken_over, 'equal record set')} in {self.domain}"
+        return [Deed(Verb.TAKE_OVER, subject)] if self.taken_over else []
+
+    def effects(self) -> Sequence[Effect]:
+        return ()
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await check_changes(client, self.changes[:1], FIELD_MANAGER)
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        await apply_changes(context.client, self.changes, FIELD_MANAGER, on_progress=context.on_progress)
