@@ -77,6 +77,7 @@ nav:
     - guides/encrypted-dns.md
     - guides/name-server.md
   - Test:
+    - guides/git.md
     - guides/scripts.md
     - guides/test-in-ci.md
     - guides/load-test.md
@@ -112,6 +113,7 @@ nav:
     - reference/recovery.md
     - reference/diagnostics.md
     - reference/import.md
+    - reference/sync.md
     - reference/dnssec.md
     - reference/name-server.md
     - reference/standalone.md

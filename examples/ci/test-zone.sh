@@ -3,11 +3,12 @@
 # See docs/guides/test-in-ci.md. The exit status is 0 only if every check passes.
 set -euo pipefail
 
-if [ $# -ne 3 ]; then
-  echo "usage: $0 DOMAIN ZONE_FILE ANSWERS_FILE" >&2
+if [ $# -lt 3 ]; then
+  echo "usage: $0 DOMAIN ZONE_FILE ANSWERS_FILE [IMPORT_OPTION...]" >&2
   exit 2
 fi
 domain=$1 zone_file=$2 answers_file=$3
+shift 3
 
 # Each line of the answers file is NAME TYPE ANSWER. Several lines can belong to one question.
 questions=$(awk 'NF && !/^#/ {print $1, $2}' "$answers_file" | sort -u)
@@ -36,8 +37,15 @@ port=$(sed -n 's/^ *DNS *127\.0\.0\.1:\([0-9]*\).*/\1/p' "$work/log")
 # Without this variable, the commands would use the job's own cluster, if it has one.
 export KUBECONFIG=$work/data/kubeconfig
 
-# The import returns when the records are served. With --strict, it fails instead of skipping a record.
-dns-api zone import "$zone_file" --origin "$domain" --strict --apply
+# With --strict, an import fails instead of skipping or changing a record. The temporary server has no proxy, so a file
+# with Cloudflare's settings is checked for that provider, and then served with the addresses of its origins.
+if grep -q cf_tags= "$zone_file"; then
+  dns-api zone import "$zone_file" --origin "$domain" --strict --provider cloudflare.dns.appthrust.io/v1alpha1 "$@" >/dev/null
+else
+  set -- --strict "$@"
+fi
+# The import returns when the records are served.
+dns-api zone import "$zone_file" --origin "$domain" --apply "$@"
 dns-api verify "$domain" --server "127.0.0.1:$port" --differences
 
 # Print the values of the answer, or the response code if the answer is empty.

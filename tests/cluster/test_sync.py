@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from tests.cluster import harness
-from tests.cluster.installation import Installation
+from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
 from tests.conformance.drivers import route53_answers
 from tests.controllers.providers.cloudflare import harness as cloudflare
@@ -27,7 +27,13 @@ NAMESPACE = "default"
 
 @pytest.fixture
 def cluster(tmp_path, programs, monkeypatch):
-    installation = partial(Installation, settings=("people.aggregateClusterRoles=true",))
+    installation = partial(
+        Installation,
+        settings=(
+            *SETTINGS,
+            "people.aggregateClusterRoles=true",
+        ),
+    )
     monkeypatch.setattr(harness, "ClusterProduct", partial(ClusterProduct, installation=installation))
     with harness.run_cluster(tmp_path, programs) as cluster:
         yield cluster
@@ -73,7 +79,7 @@ def test_pull_requests_of_the_platform_and_of_a_team(cluster, tmp_path):
     planner = as_account(cluster, tmp_path, NAMESPACE, "view", is_cluster_wide=True)
     repository = Repository(tmp_path / "dns", owner, planner)
     cluster.apply(named(cloudflare.secret(), cloudflare.SECRET))
-    repository.write("accounts.yaml", [named(route53.identity(), "aws"), named(cloudflare.identity(), "cf")])
+    cluster.apply(named(route53.identity(), "aws"), named(cloudflare.identity(), "cf"))
     zones = {
         "hosted.test": declare("hosted", {"parameters": {"nameServers": [{"name": "ns1.example.net"}]}}),
         "route53.test": declare("route53", {"identityRef": {"name": "aws"}}),
@@ -85,7 +91,7 @@ def test_pull_requests_of_the_platform_and_of_a_team(cluster, tmp_path):
     owner.ok("zone", "grant", "hosted.test", "shop", "cart", "pay")
     team = Repository(tmp_path / "team", *(as_account(cluster, tmp_path, "shop", each) for each in ("edit", "view")))
     team.write("names", "; dns-api zone: default/hosted\n$ORIGIN hosted.test.\ncart A 192.0.2.70\n")
-    team.run()
+    team.merge()
     team.edit("names", "", "pay A 192.0.2.71\n")
     team.merge()
     assert addresses("hosted.test", "pay") == {"192.0.2.71"}

@@ -30,4 +30,4 @@ def test_examples_and_job(tmp_path: Path) -> None:
         assert (misspelled.returncode, "cannot be merged" in misspelled.stdout) == (1, True)
         assert "created" in shell.ok("kubectl apply -f records.json")
         shell.ok("kubectl apply -f records.yaml && dns-api wait rrset/new-a.example.com")
-        assert "changes nothing" in shell.ok(f"{JOB} records.yaml")
+        assert "Removed ones are not checked" in shell.ok(f"{JOB} records.yaml")

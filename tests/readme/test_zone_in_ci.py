@@ -68,3 +68,11 @@ def test_file_without_answers_is_refused(shell: Shell) -> None:
     result = shell.run("examples/ci/test-zone.sh example.org examples/zonefile/example.org.zone empty.txt")
     assert result.returncode == 2
     assert "empty.txt has no answers" in result.stdout
+
+
+@pytest.mark.slow
+def test_zone_with_a_proxied_record_and_a_file_from_elsewhere_passes(shell: Shell, tmp_path_factory) -> None:
+    (included := tmp_path_factory.mktemp("team") / "pay.inc").write_text("pay A 192.0.2.41\n")
+    more = f"cdn 1 A 192.0.2.40 ; cf_tags=cf-proxied:true\n$INCLUDE {included}\n"
+    (shell.folder / "edited.zone").write_text(ZONE + more)
+    shell.ok(f"{TEST_EDITED_ZONE} --allow-read {included.parent}")

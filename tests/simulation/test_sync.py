@@ -17,6 +17,7 @@ from tests.simulator.cluster import PRIMARY_PORT, Features, run_cluster
 from tests.simulator.kills import Killer
 from tests.simulator.site import FOREIGN, HOSTED, PLATFORM, SHOP, Change, View, create_namespaces
 from tests.support.gateway_move import ingress
+from tests.support.objects import new_namespace
 from tests.support.pull_requests import HEAD, Repository, changed_names, live_through_pull_requests
 
 pytestmark = pytest.mark.slow
@@ -291,6 +292,25 @@ def test_zone_that_the_manager_would_refuse_fails_the_plan(user, repository, spe
     repository.edit(FILE, "$TTL", "; dns-api zone: z0\n$TTL")
     assert problem in repository.merge(code=1)["error"]
     assert len(user.cluster.list(ZONES)) == 1
+
+
+def test_secret_is_applied_but_never_shown_digested_or_deleted(user, repository):
+    metadata = {"namespace": "new-team", "name": "account"}
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"token": "hunter2"}}
+    as_owner(user, repository).write("account.yaml", [secret, new_namespace("new-team")])
+    created = repository.run("-o json")
+    assert ("created Secret new-team/account" in created.output, "hunter2" in created.output) == (True, False)
+    assert repository.run().output == "nothing was changed; not in Git: 1 record set\n"
+    assert "not compared: Secret new-team/account" in repository.plan().output
+    assert "v1 Secret new-team/account -\n" in "".join(
+        each["spec"]["digests"] for each in user.cluster.list(SYNC_STATES)
+    )
+
+    repository.edit("account.yaml", "hunter2", "hunter3")
+    assert "saved Secret new-team/account" in repository.run().output
+    repository.write("account.yaml", [new_namespace("new-team")])
+    repository.follow(repository.run(code=3).stderr, "delete secrets")
+    assert user.cluster.get(secret) is None
 
 
 def test_file_names_its_view(user, repository):

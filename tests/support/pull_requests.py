@@ -45,7 +45,7 @@ class Repository:
         """Plan and merge a pull request, require that both agree, and return the result of the merge."""
         planned = json.loads(self.plan(f"-o json {options}", code).stdout)["result"]
         merged = json.loads(self.run(f"-o json --yes {options}", code).stdout)["result"]
-        assert _summarize(planned) == _summarize(merged)
+        assert _summarize(planned) == _summarize(merged), (planned, merged)
         assert merged["status"] == {"planned": "live"}.get(planned["status"], planned["status"])
         if not code:
             assert len(self.plan().output.splitlines()) == 1

@@ -96,7 +96,7 @@ FailedOver:
 Fallback:
   meaning: A source, such as an Ingress, publishes this name. The RecordSet takes over when the source gives the name up.
   action: None. To publish the RecordSet now, remove the hostname from the source.
-  guide: '[If the file and an Ingress have the same name](guides/gitops.md#if-the-file-and-an-ingress-have-the-same-name)'
+  guide: '[If the file and an Ingress have the same name](guides/git.md#if-the-file-and-an-ingress-have-the-same-name)'
 HealthCheckDenied:
   meaning: The manager may not check some values of the RecordSet, so it serves them as if they were healthy.
   action: Ask the operator to add their network or raise the limit. The message names the setting.

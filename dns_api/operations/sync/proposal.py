@@ -100,7 +100,7 @@ async def plan_sync(
         reader, directory.documents, own_state, overwrite=request.overwrite, is_dry_run=request.is_dry_run
     )
     _require_usable(objects.errors)
-    finder = TargetFinder(reader, objects, request.selected)
+    finder = TargetFinder(reader, objects, request.selected, is_dry_run=request.is_dry_run)
     await finder.add_all(directory.zone_files)
     builder = _Builder(reader, request, objects, on_progress)
     for state in (each for target, each in states.items() if target not in finder.declarations):

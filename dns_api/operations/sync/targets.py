@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, fields, replace
 
 from controllers.api.group import ZONES
 from controllers.api.zone_class import parse_zone_class
+from controllers.providers.hosted.config import BINDING as HOSTED
 from controllers.providers.shared.source_zone import SourceZone, type_name
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.apply import Destination, ImportOptions, find_destination, requested_apex
@@ -15,8 +16,9 @@ from dns_api.operations.imports.importer import zone_domain
 from dns_api.operations.input.values import parse_zone_key
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.glue import read_zone_class
+from dns_api.operations.read.identity import has_role
 from dns_api.operations.read.manifests import zone_ref_key
-from dns_api.operations.read.objects import StoredZone, parse_required
+from dns_api.operations.read.objects import SharedZone, StoredZone, parse_required
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import with_domain
 from dns_api.operations.read.store import is_refused, record_namespace, require_writable
@@ -26,7 +28,7 @@ from dns_api.operations.sync.state import Target
 from dns_api.operations.zones.lifecycle import ZoneRequest
 from lib.kube.documents import Document
 from lib.kube.errors import Forbidden, NotFound
-from lib.kube.objects import ObjectKey
+from lib.kube.objects import Manifest, ObjectKey
 
 
 @dataclass(slots=True)
@@ -112,7 +114,8 @@ def find_duplicates(declarations: Sequence[Declaration]) -> Iterator[str]:
 class TargetFinder:
     """Sorts files and manifests into `declarations`. `selected` is the namespace that the user has named, if any."""
 
-    def __init__(self, reader: Reader, objects: ObjectPlan, selected: str | None) -> None:
+    def __init__(self, reader: Reader, objects: ObjectPlan, selected: str | None, *, is_dry_run: bool) -> None:
+        self._is_dry_run = is_dry_run
         self._reader, self._objects, self._selected = reader, objects, selected
         self._declared = {key: parse_required(StoredZone.parse, each) for key, each in objects.zones.items()}
         self._stored: dict[ObjectKey, StoredZone] = {}
@@ -133,7 +136,7 @@ class TargetFinder:
         for document in self._objects.record_sets:
             key, namespace = ObjectKey(*zone_ref_key(document.content)), document.content["metadata"]["namespace"]
             try:
-                zone = await self.find_zone(key)
+                zone = await self._find_or_assume(key, None, document.content["spec"]["provider"])
                 if zone is None:
                     raise CommandError(f"Zone {key} does not exist", "declare it in the directory, or create it")
                 (await self.declare(zone, namespace)).manifests.append(document)
@@ -160,6 +163,23 @@ class TargetFinder:
             raise CommandError(f"you cannot use Zone {key}", "check its name, or ask its owner for a grant") from error
         return self._stored[key]
 
+    async def _find_or_assume(self, key: ObjectKey, domain: str | None, provider: Manifest) -> StoredZone | None:
+        """Like `find_zone`, but let a plan take the word of the files for what it cannot find out.
+
+        On Kubernetes, a team learns the domain and the provider of a shared Zone only by trying a write. With the role
+        view, it knows the provider of its existing RecordSets at most, and `Reader` takes the Zone's name for the domain.
+        """
+        try:
+            zone = await self.find_zone(key)
+        except CommandError:
+            if not self._is_dry_run or await has_role(self._reader.client):
+                raise
+            zone = SharedZone.from_hint(key, {"domainName": key.name, "provider": provider})
+        if zone and not zone.is_readable and self._is_dry_run and zone.domain == key.name:
+            zone = SharedZone.from_hint(key, zone.manifest["spec"] | {"domainName": domain or key.name})
+            self._stored[key] = self._reader.partial_zones[key] = zone
+        return zone
+
     async def declare(self, zone: StoredZone, namespace: str) -> Declaration:
         """Return the declaration for a target, which starts empty. Raises CommandError if the Zone takes no records."""
         target = Target(zone.key, namespace)
@@ -179,7 +199,7 @@ class TargetFinder:
 
     async def _place_file(self, file: ZoneFile) -> Declaration:
         named = parse_zone_key(file.zone_name) if file.zone_name else None
-        zone = await self.find_zone(named) if named else self._choose(file)
+        zone = await self._find_or_assume(named, file.domain, HOSTED.provider.dump()) if named else self._choose(file)
         if zone is None:
             return await self._create(file, named)
         if zone.domain != file.domain:

@@ -1,4 +1,4 @@
-"""Follow "Keep a zone file in Git" in the GitOps guide. No command has a terminal, as in a CI job."""
+"""Follow "Keep zones in Git", and repeat an import beside Ingresses. No command has a terminal, as in a CI job."""
 
 from __future__ import annotations
 
@@ -7,19 +7,20 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 
-from tests.readme.shell import Shell, code_blocks, read_section
+from tests.readme.shell import Shell, code_blocks, read_page, read_section
 from tests.readme.tutorials import run_up
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.slow
 
-GUIDE = "docs/guides/gitops.md"
+GUIDE = "docs/guides/git.md"
 # The code blocks are indented, because they are in a numbered list.
-STEPS = re.sub(r"^ {4}", "", read_section(GUIDE, "Keep a zone file in Git"), flags=re.MULTILINE)
-ZONE_FILE = code_blocks(STEPS, "text")[0]
-IMPORT = re.findall(r"^\$ (dns-api zone import .*)", STEPS, re.MULTILINE)[0]
-CREATE_INGRESS = re.findall(r"^\$ (kubectl create ingress .*)", STEPS, re.MULTILINE)[0]
+STEPS = re.sub(r"^ {4}", "", read_page(GUIDE).partition("## Serve a very large file")[0], flags=re.MULTILINE)
+ZONE_FILE, TEAM_FILE = code_blocks(STEPS, "text")
+IMPORT = "dns-api zone import example.com.zone --name example.com --apply --prune --strict"
+CREATE_INGRESS = "kubectl create ingress shop --rule 'shop.example.com/*=shop:80' --annotation external-dns.kubernetes.io/target=192.0.2.10"
 INGRESS_ADDRESS = "192.0.2.10"
 
 
@@ -43,16 +44,54 @@ def wait_for_address(shell: Shell, label: str, address: str) -> None:
     poll_until(lambda: address_of(shell, label) == address, f"{label} to have the address {address!r}")
 
 
-def test_import_prunes_removed_and_manual_records_but_not_those_of_an_ingress(shell: Shell) -> None:
+def run_job(shell: Shell, workflow: str, role: str):
+    """Run the step of an example workflow that syncs, as GitHub would."""
+    (job,) = yaml.safe_load(read_page(f"examples/ci/sync-{workflow}.yaml"))["jobs"].values()
+    (script,) = (each["run"] for each in job["steps"] if "dns-api sync" in each.get("run", ""))
+    return shell.run(f"export KUBECONFIG={role}.kubeconfig; set -e\n{script}")
+
+
+def test_guide_and_its_jobs(shell: Shell) -> None:
+    (shell.folder / "dns").mkdir()
+    (file := shell.folder / "dns/example.com.zone").write_text(ZONE_FILE)
     shell.follow(STEPS)
-    assert address_of(shell, "old") == ""
+    shell.ok("git init -q && git -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m first")
+    assert run_job(shell, "drift", "view").returncode == 0
+
+    shell.ok("dns-api record set api.example.com A 192.0.2.11")
+    assert run_job(shell, "drift", "view").returncode == 3
+    file.write_text(file.read_text() + "blog A 192.0.2.5\n")
+    assert run_job(shell, "pull-request", "view").returncode == 0
+    assert all(each in (shell.folder / "plan.md").read_text() for each in ("+ blog.example.com", "stays so"))
+    assert run_job(shell, "merge", "edit").returncode == 0
+    assert (address_of(shell, "blog"), address_of(shell, "api")) == ("192.0.2.5", "192.0.2.11")
+    assert shell.ok("git rev-parse HEAD").strip() in shell.ok("dns-api zone history example.com")
+
+    file.write_text(file.read_text().replace("api  A   192.0.2.10\n", "").replace("192.0.2.5\n", "192.0.2.6\n"))
+    assert run_job(shell, "drift", "view").returncode == 1
+    file.write_text(file.read_text() + "typo A 192.0.2\n")
+    assert [run_job(shell, *each).returncode for each in (("pull-request", "view"), ("merge", "edit"))] == [1, 1]
+
+    (shell.folder / "team").mkdir()
+    (shell.folder / "team/shop").write_text(TEAM_FILE)
+    shell.ok(
+        "dns-api token create shop --role edit -n shop > shop.kubeconfig && dns-api zone grant example.com shop shop"
+    )
+    shell.ok("dns-api sync team --name shop --kubeconfig shop.kubeconfig")
+    assert address_of(shell, "shop") == "192.0.2.30"
+
+
+def test_import_prunes_manual_records_but_not_those_of_an_ingress(shell: Shell) -> None:
+    shell.ok(IMPORT)
+    shell.ok(CREATE_INGRESS)
+    wait_for_address(shell, "shop", INGRESS_ADDRESS)
     assert "Plan: 0 to create, 0 to change, 0 to delete" in shell.ok(IMPORT)
 
     shell.ok("dns-api record add manual.example.com A 192.0.2.7")
     assert "- manual.example.com" in shell.ok(f"{IMPORT} --dry-run")
     assert address_of(shell, "manual") == "192.0.2.7"
     shell.ok(IMPORT)
-    assert address_of(shell, "manual") == ""
+    assert (address_of(shell, "manual"), address_of(shell, "shop")) == ("", INGRESS_ADDRESS)
 
 
 def test_ingress_keeps_a_name_that_the_file_gets_later(shell: Shell) -> None:
