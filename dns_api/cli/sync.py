@@ -95,7 +95,7 @@ def sync_command(
 
     One plan covers all files, at any depth, and nothing is written unless each can be used as it is.
     A file belongs to the Zone of its domain. For a view or another team's Zone, give it the line
-    `; dns-api zone: NAMESPACE/NAME`.
+    `; dns-api-zone: NAMESPACE/NAME`.
 
     The command deletes only record sets that it wrote under this --name, and never a Zone or another object.
     If someone has edited a record since the last sync, and its file has not changed it, the edit stays.

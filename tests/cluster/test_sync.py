@@ -90,7 +90,7 @@ def test_pull_requests_of_the_platform_and_of_a_team(cluster, tmp_path):
     cluster.kubectl.ok("create", "namespace", "shop")
     owner.ok("zone", "grant", "hosted.test", "shop", "cart", "pay")
     team = Repository(tmp_path / "team", *(as_account(cluster, tmp_path, "shop", each) for each in ("edit", "view")))
-    team.write("names", "; dns-api zone: default/hosted\n$ORIGIN hosted.test.\ncart A 192.0.2.70\n")
+    team.write("names", "; dns-api-zone: default/hosted\n$ORIGIN hosted.test.\ncart A 192.0.2.70\n")
     team.merge()
     team.edit("names", "", "pay A 192.0.2.71\n")
     team.merge()

@@ -24,7 +24,7 @@ WITHOUT_ROW = {
 
 def test_every_command_has_a_row_or_a_reason() -> None:
     exempt = {name for names in WITHOUT_ROW.values() for name in names.split()}
-    with_row = {":".join(row.line.split()[:2]) for row in ROWS}
+    with_row = {":".join(row.line.partition(" {folder}")[0].split()[:2]) for row in ROWS}
     commands = set()
     for name in COMMANDS:
         subcommands = getattr(load_command(name).commands[name], "commands", ())

@@ -112,6 +112,7 @@ def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]
 @CLOUDS
 def test_preview_shows_what_all_zones_publish_afterwards(provider: str, tmp_path: Path) -> None:
     for name, text in ZONE_FILES.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
     with run_with_public_zone(provider) as (cluster, cli):
         cli.ok("zone", "sources", "public", "--select", "ingress-class=public")

@@ -289,7 +289,7 @@ def test_zone_that_the_manager_would_refuse_fails_the_plan(user, repository, spe
     zone = user.views[0].zone(**spec)
     zone["metadata"]["name"] = "second"
     as_owner(user, repository).write("zone.yaml", [zone])
-    repository.edit(FILE, "$TTL", "; dns-api zone: z0\n$TTL")
+    repository.edit(FILE, "$TTL", "; dns-api-zone: z0\n$TTL")
     assert problem in repository.merge(code=1)["error"]
     assert len(user.cluster.list(ZONES)) == 1
 
@@ -316,9 +316,9 @@ def test_secret_is_applied_but_never_shown_digested_or_deleted(user, repository)
 def test_file_names_its_view(user, repository):
     view = View(user.cluster, "inside", "z0.test", group="internal")
     as_owner(user, repository).write("inside/zone.yaml", [view.zone_class(), view.zone()])
-    repository.write("inside/hosts", "; dns-api zone: inside\n$ORIGIN z0.test.\nwww A 10.0.0.1\n")
+    repository.write("inside/hosts", "; dns-api-zone: inside\n$ORIGIN z0.test.\nwww A 10.0.0.1\n")
     assert "has several views" in repository.merge(code=1)["error"]
-    repository.edit(FILE, "$TTL", f"; dns-api zone: {PLATFORM}/z0\n$TTL")
+    repository.edit(FILE, "$TTL", f"; dns-api-zone: {PLATFORM}/z0\n$TTL")
     repository.merge()
     view.wait_for("www", "10.0.0.1")
     assert user.values("www") == {"192.0.2.20"}

@@ -81,11 +81,13 @@ class Site:
         return {each.to_text() for rrset in found for each in rrset}
 
     def write(self, name: str, text: str) -> None:
+        (self.folder / name).parent.mkdir(exist_ok=True)
         (self.folder / name).write_text(text)
 
 
 def write_files(site: Site) -> None:
     site.write("import.txt", f"$ORIGIN {site.domain}.\n{HEAD}www 300 A 192.0.2.1\nnew 300 A 192.0.2.2\n")
+    site.write("git/records", f"$ORIGIN {site.domain}.\nnew 300 A 192.0.2.2\n")
     site.write("bad.txt", f"$ORIGIN {site.domain}.\n{HEAD}new 300 A 192.0.2.2\n*.sub 300 NS ns.example.net.\n")
     declared = record_set("new", "192.0.2.2")
     declared["spec"]["zoneRef"]["name"] = site.domain
@@ -331,6 +333,7 @@ ROWS: Final = (
         answers=NEW,
         has_zone=False,
     ),
+    Row("sync", "sync {dir}/git --name git", given=[write_files], answers=NEW),
     Row("undo", "zone undo {z} --revision 1 --yes", "/undo", {"revision": "1"}, [settle], GONE, has_undo=True),
     Row(
         "undo everywhere",

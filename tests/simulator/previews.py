@@ -41,6 +41,7 @@ ZONE_FILES: Final = {
     "ns1 300 A 192.0.2.60\ngit 300 A 192.0.2.61\n",
     "cloud.zone": "$ORIGIN cloud.test.\n@ 300 SOA ns1 admin 1 3600 600 86400 60\n@ 300 NS ns.example.net.\n"
     "printer 300 A 10.0.0.9\n",
+    "git/records": "; dns-api-zone: public\n$ORIGIN shop.test.\nsynced 300 A 192.0.2.62\n",
 }
 SECONDARY_TEXT: Final = (
     "@ 300 SOA ns.example.net. admin 1 3600 600 86400 60\n@ 300 NS ns.example.net.\nmail 300 A 192.0.2.70\n"
@@ -84,6 +85,7 @@ ROWS: Final = (
     Row("zone convert copy.test", preparation=(f"zone create copy.test {HOSTED} --primary 127.0.0.1:{PRIMARY_PORT}",)),
     Row("zone import {folder}/dev.zone --apply --with-zone-class", "dev.shop.test", own_header=True),
     Row("zone set dev.shop.test --delegate"),
+    Row("sync {folder}/git --name git"),
     Row("zone import {folder}/dev.zone --apply --name-server ns.example.net", "dev.shop.test"),
     Row("zone move dev.shop.test --zone-class public", "dev.shop.test", changes_records=False, own_header=True),
     Row("zone move dev.shop.test --finish --delete-records", "dev.shop.test", own_header=True),

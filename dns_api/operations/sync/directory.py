@@ -34,7 +34,7 @@ from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.budget import LimitError
 from lib.zonemodel.zonefile.reader import Location
 
-ZONE_LINE: Final = "dns-api zone:"
+ZONE_LINE: Final = "dns-api-zone:"
 _ZONE_LINE: Final = re.compile(rf"^[ \t]*[;#][ \t]*{ZONE_LINE}[ \t]*(\S*)", re.MULTILINE | re.IGNORECASE)
 _ORIGIN: Final = re.compile(r"^\$ORIGIN[ \t]+([^\s;]+)", re.MULTILINE | re.IGNORECASE)
 _NO_RECORDS: Final = re.compile(r"(?:\s++|(?:;(?! disabled:)|\$ORIGIN[ \t]|\$TTL[ \t])[^\n]*+)*+", re.IGNORECASE)

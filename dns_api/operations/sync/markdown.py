@@ -29,15 +29,15 @@ def format_comment(name: str, result: Result, plan_lines: Sequence[str]) -> str:
     """Return the comment. `name` is that of the sync, and `plan_lines` is the plan as the terminal shows it."""
     parts = [f"### DNS sync `{name}`: {_VERDICTS[result.status]}"]
     blocks = (
-        ("**Error**", "text", str(result.error).splitlines() if result.error else ()),
-        ("**Warnings**", "text", result.warnings),
-        ("**Stays different from Git**", "text", [str(each) for each in result.leftovers]),
+        ("Error", "text", str(result.error).splitlines() if result.error else ()),
+        ("Warnings", "text", result.warnings),
+        ("Stays different from Git", "text", [str(each) for each in result.leftovers]),
         # The + and - must be in the first column to be colored.
-        ("**Plan**", "diff", [re.sub(r"^  (?=[-+~] )", "", each) for each in plan_lines]),
+        ("Plan", "diff", [re.sub(r"^  (?=[-+~] )", "", each) for each in plan_lines]),
     )
     for heading, language, lines in blocks:
         if lines:
-            parts += (heading, _format_block(language, lines))
+            parts += (f"#### {heading}", _format_block(language, lines))
     return "\n\n".join(parts)
 
 

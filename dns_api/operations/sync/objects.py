@@ -326,7 +326,7 @@ async def _describe_removed(
             ref = await discovery.resolve_kind(api_version, kind)
             with suppress(Forbidden):
                 await client.get(ref, **key._asdict())
-            command = f"dns-api delete {ref.plural} {key.name}" + (f" -n {key.namespace}" if key.namespace else "")
+            command = f"dns-api delete {ref.plural} {key.name} -n {key.namespace or 'default'}"
             if ref == ZONES:
                 command = format_zone_deletion(key)
             yield CommandError(f"{kind} {key} stays, although its manifest is gone", f"to delete it, run `{command}`")
