@@ -77,6 +77,8 @@ def test_only_the_review_makes_a_message_green() -> None:
 @pytest.mark.parametrize("line", sorted({name_of(row.command): row.command for row in ROWS if row.command}.values()))
 def test_unreachable_server_gives_a_result(line: str, tmp_path: Path) -> None:
     (tmp_path / "import.txt").write_text("$ORIGIN z.test.\n@ 60 SOA ns admin 1 2 3 4 5\n@ 60 NS ns.example.net.\n")
+    (tmp_path / "git").mkdir()
+    (tmp_path / "git/records").write_text("$ORIGIN z.test.\nnew 60 A 192.0.2.1\n")
     (tmp_path / "new.yaml").write_text("{apiVersion: v1, kind: Namespace, metadata: {name: a}}")
     fields = {"z": "z.test", "dir": tmp_path, "hosted": "", "primary": "192.0.2.1"}
     cli = Cli({"KUBECONFIG": str(write_kubeconfig(tmp_path / "kubeconfig")), "HOME": str(tmp_path)})
