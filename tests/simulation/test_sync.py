@@ -127,6 +127,12 @@ def test_undo_of_a_sync_stays(user, repository):
     assert (user.values("www"), user.values("old")) == ({"192.0.2.20"}, {"192.0.2.21"})
 
 
+def test_record_that_an_undo_has_brought_back_is_still_deleted(user, repository):
+    user.run(f"zone undo --action {user.act('record delete old.z0.test A')} --yes")
+    repository.edit(FILE, "old A 192.0.2.21\n", "")
+    assert changed_names(repository.merge()) == ["old.z0.test"]
+
+
 def test_first_run_takes_over_equal_records_and_asks_about_others(user, tmp_path):
     for line in ("www.z0.test A 192.0.2.20 --ttl 60", "api.z0.test A 192.0.2.99", "old.z0.test CNAME example.net."):
         user.act(f"record add {line}")
@@ -224,6 +230,8 @@ def test_team_syncs_into_a_shared_zone_within_its_grant(user, repository, tmp_pa
     assert "names:3: cart.z0.test TXT" in knowing.plan(code=1).stderr
     assert "NotAllowedByZone" in team.run(code=1).stderr
     assert "is saved, but not served" in team.plan(code=3).stderr
+    team.edit("names", "192.0.2.70", "192.0.2.72")
+    assert changed_names(team.merge(code=3)) == ["cart.z0.test"]
     team.edit("names", 'cart TXT "no grant"\n', "")
     team.merge()
     assert (user.stored("cart", "TXT"), user.values("pay")) == (None, set())
@@ -246,6 +254,10 @@ def test_record_set_manifests_are_exact_and_deleted_when_they_leave(user, reposi
     repository.merge()
     assert (user.stored("one")["metadata"]["name"], user.comment("one")) == (first["metadata"]["name"], "why")
 
+    for addresses in (["192.0.2.80", "192.0.2.81"], ["192.0.2.81", "192.0.2.80"]):
+        first["spec"]["a"]["addresses"] = addresses
+        repository.write("manifests/one.yaml", [first])
+        repository.merge()
     del first["metadata"]["annotations"]
     first["metadata"]["name"] = "renamed"
     second["spec"]["name"] = "three"

@@ -36,6 +36,7 @@ _MEANS: Final = {
     "dns-api-move": "by a move",
     "dns-api-zone": "by a change to the zone",
     "dns-api-apply": "with a manifest",
+    "dns-api-sync": "from Git",
     "dns-api-up": "with the configuration file",
 }
 """By field manager."""

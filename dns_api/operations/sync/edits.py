@@ -61,7 +61,7 @@ class Wanted:
         if live is None or self.is_adjusted:
             return False
         if self.manifest_location:
-            return declared_content(live) == declared_content(self.record)
+            return digest_record(live) == self.digest
         return live.disabled == self.record.disabled and is_equal(live, self.record)
 
     def mark(self, record: Record, state: State) -> Record:
@@ -132,12 +132,20 @@ def is_edited(record: Record) -> bool:
     return mark is not None and mark.written != _digest_answer(record)
 
 
+def _is_synced(record: Record, state: State) -> bool:
+    """A RecordSet that was deleted and brought back, as by an undo, has lost its annotation but not its content."""
+    if state.has_written(mark_of(record)):
+        return True
+    last = state.digests.get(f"{record.name} {record.type}")
+    return last is not None and last == digest_record(record)
+
+
 def decide(wanted: Sequence[Wanted], editor: ZoneEditor, namespace: str, state: State, *, overwrite: bool) -> Decisions:
     pairs = list(_pair(wanted, editor, namespace, state))
     paired = {live.key for _, live in pairs if live}
     unpaired = [each for each in editor.records if editor.is_own(each) and each.key not in paired]
-    removed = [each for each in unpaired if state.has_written(mark_of(each))]
-    others = {each.key: each for each in unpaired if not state.has_written(mark_of(each))}
+    removed = [each for each in unpaired if _is_synced(each, state)]
+    others = {each.key: each for each in unpaired if not _is_synced(each, state)}
     synced = len(removed) + sum(live is not None and state.has_written(mark_of(live)) for _, live in pairs)
 
     decisions = []

@@ -186,43 +186,52 @@ class _Builder:
         if plan.records.changes or plan.is_header_new:
             self.notes += plan.imported.proposal.notes
             self.warnings += report.list_warnings(plan)
-        if not plan.records.changes:
-            self._add_unfinished(plan)
+        self._add_unfinished(plan)
         written = [each.new for each in plan.records.changes if each.new]
         return [*[each async for each in self._find_denied(plan, written)], *await self._ask_name_servers(plan)]
 
     def _add_steps(self, plan: ZonePlan) -> None:
         state, zone = plan.state, plan.declaration.zone
         is_namespace_new = state.directory.namespace in self.objects.new_namespaces
-        remaining = state.with_digests({name: each for name, each in state.digests.items() if name in plan.digests})
+        unmarked = (each for each in plan.decisions.removed if not state.has_written(mark_of(each)))
+        needed = {*plan.digests, *(f"{each.name} {each.type}" for each in unmarked)}
+        remaining = state.with_digests({name: each for name, each in state.digests.items() if name in needed})
         final = state.with_digests(plan.digests)
         final.build_spec()  # Refuses a zone that is too large.
         is_empty = not (plan.digests or plan.records.changes or state.is_stored)
         if not is_empty:
             self.before.append(SaveState(state, remaining, is_namespace_new))
             self.after.append(SaveState(remaining, final))
-        is_zone_changed = (
-            plan.declaration.destination.is_new
-            or zone.key in self.objects.list_written(ZONES)
-            or (zone.is_readable and zone.class_key in self.objects.list_written(ZONE_CLASSES))
-            or ObjectKey("", plan.declaration.namespace) in self.objects.list_written(NAMESPACES)
-        )
         taken_over = sum(each.old is not None and not state.has_written(mark_of(each.old)) for each in plan.marks)
         self.steps.append(MarkRecords(plan.marks, zone.domain, taken_over))
         for step in plan.imported.proposal.steps:
             if not isinstance(step, ImportRecords):
                 self.steps.append(step)
             elif step.records.changes or step.rows or plan.declaration.destination.is_new:
-                self.steps.append(SyncRecords.of(step, is_zone_changed=is_zone_changed))
+                self.steps.append(SyncRecords.of(step, is_zone_changed=self._changes_zone(plan)))
+
+    def _changes_zone(self, plan: ZonePlan) -> bool:
+        zone = plan.declaration.zone
+        return (
+            plan.declaration.destination.is_new
+            or zone.key in self.objects.list_written(ZONES)
+            or (zone.is_readable and zone.class_key in self.objects.list_written(ZONE_CLASSES))
+            or ObjectKey("", plan.declaration.namespace) in self.objects.list_written(NAMESPACES)
+        )
 
     def _add_unfinished(self, plan: ZonePlan) -> None:
         """Wait for what an interrupted sync has written, and report what is refused or held."""
+        has_changes = bool(plan.records.changes)
         pending: list[Record] = []
         for record, problem in report.list_unserved(plan):
-            if self.request.is_dry_run or record.is_rejected:
+            if record.is_rejected and self._changes_zone(plan):
+                continue  # This run may bring the grant that it lacks.
+            if record.is_rejected or (self.request.is_dry_run and not has_changes):
                 self.leftovers.append(problem)
             else:
                 pending.append(record)
+        if has_changes:
+            return  # The step for the changes waits for the zone, and they may take a held change back.
         if block := report.find_block(plan):
             self.leftovers.append(block)
         elif not self.request.is_dry_run:

@@ -29,7 +29,10 @@ class SyncRecords(ImportRecords):
 
     @classmethod
     def of(cls, step: ImportRecords, *, is_zone_changed: bool) -> SyncRecords:
-        return cls(**{each.name: getattr(step, each.name) for each in fields(step)}, is_zone_changed=is_zone_changed)
+        # A record that was refused earlier is a leftover. Waiting for it would fail every merge that changes others.
+        records = replace(step.records, unchanged=[each for each in step.records.unchanged if not each.is_rejected])
+        values = {each.name: getattr(step, each.name) for each in fields(step)}
+        return cls(**values | {"records": records}, is_zone_changed=is_zone_changed)
 
     def deeds(self) -> Sequence[Deed]:
         names = {str(each.record) for each in self.records.changes}

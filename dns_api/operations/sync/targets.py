@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, fields, replace
+from functools import cached_property
 
 from controllers.api.group import ZONES
 from controllers.api.zone_class import parse_zone_class
@@ -31,7 +32,7 @@ from lib.kube.errors import Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey
 
 
-@dataclass(slots=True)
+@dataclass
 class Declaration:
     """All that a directory declares for the records of one namespace in one zone."""
 
@@ -50,15 +51,19 @@ class Declaration:
 
     def locate(self, name: str, kind: str) -> str:
         """Return where a record set is declared."""
-        for document in self.manifests:
-            if (document.content["spec"]["name"], document.content["spec"]["type"]) == (name, kind):
-                return document.location
-        for file in self.files:
-            if any((name, kind) == each[:2] for each in list_sets(file.source)):
-                return file.locate(name, kind)
-        having_name = (each for each in self.files if any(name == found[0] for found in list_sets(each.source)))
-        nearest = next(having_name, next(iter(self.files), None))
-        return nearest.locate(name, kind) if nearest else "the directory"
+        place = self._places.get((name, kind)) or self._places.get((name, "")) or next(iter(self.files), None)
+        if isinstance(place, Document):
+            return place.location
+        return place.locate(name, kind) if place else "the directory"
+
+    @cached_property
+    def _places(self) -> Mapping[tuple[str, str], ZoneFile | Document]:
+        """The file of each name and type. The empty type stands for any, because a provider can store another one."""
+        sets = [(name, kind, file) for file in self.files for name, kind, _ in list_sets(file.source)]
+        specs = ((each.content["spec"], each) for each in self.manifests)
+        places: dict[tuple[str, str], ZoneFile | Document] = {(name, ""): file for name, _, file in sets}
+        places |= {(name, kind): file for name, kind, file in sets}
+        return places | {(spec["name"], spec["type"]): document for spec, document in specs}
 
 
 def list_sets(source: SourceZone) -> Iterator[tuple[str, str, bool]]:
