@@ -13,6 +13,7 @@ from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.progress import track_progress
 from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Link, Page, Redirect, Request
+from dns_api.cli.console.signing_progress import PendingSigningChange, list_retiring_keys
 from dns_api.operations.change.follow_up import PendingChange, can_follow
 from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import Proposal, WriteContext
@@ -121,10 +122,20 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
     redirect = report(result, _path_after(result, dialog), notices)
     if dialog.backup:
         redirect = replace(redirect, command=dialog.backup.restore_command)
-    if can_follow(proposal, result):
+    if pending := _find_pending(proposal, result, notices):
         redirect = replace(redirect, outcome=system.token_hex(8))
-        request.cluster.pending[redirect.outcome] = PendingChange(proposal.effects, result, notices)
+        request.cluster.pending[redirect.outcome] = pending
     return redirect
+
+
+def _find_pending(proposal: Proposal, result: Result, notices: Sequence[Notice]) -> PendingChange | None:
+    """Return what `outcome.py` needs to end the message of a pending change, or None if it cannot."""
+    if can_follow(proposal, result):
+        return PendingChange(proposal.effects, result, notices)
+    is_saved = result.status is Status.PENDING and not result.error
+    if is_saved and any(step.takes_days for step in proposal.steps):
+        return PendingSigningChange(proposal.effects, result, notices, list_retiring_keys(proposal))
+    return None
 
 
 def _show_plan(
