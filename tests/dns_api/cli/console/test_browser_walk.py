@@ -68,6 +68,7 @@ async def test_the_pictures_show_every_page_that_needs_no_special_state() -> Non
     routes = {re.sub("zones/{.*}", "ZONE", each[1:]) for each in VIEWS}
     others = "approve backup convert export orphans release retransfer rollback selection undelete undo"
     assert {each for each in routes - shown if "progress" not in each} == {
+        "outcome",  # Only a script asks for it.
         "undo",
         *(f"ZONE/{each}" for each in others.split()),
     }
@@ -108,6 +109,10 @@ async def test_every_page(examples: None, page: Page, url: str, cluster_cli: Cli
     # test_admin.py runs the command that restores a zone, with its file.
     for command in (each for each in commands if not each.startswith(("dns-api restore ", "dns-api up"))):
         result = await asyncio.to_thread(cluster_cli.run, *shlex.split(command)[1:])
+        if command == "dns-api doctor":  # A token is told to ask the owner for this. No server has the zone to copy.
+            assert re.findall(r"^FAILED +objects (\S+)", result.stdout, re.MULTILINE) == ["zones/default/copy.example"]
+            assert " 1 failed" in result.stdout, result
+            continue
         assert result.code == (1 if "trace docs." in command else 0), result  # That name is broken.
 
 
