@@ -49,12 +49,12 @@ from dns_api.operations.read.installation import installed_name
 from dns_api.operations.read.name_servers import READY, NameServerInfo, list_name_servers
 from dns_api.operations.read.objects import SharedZone, StoredZone
 from dns_api.operations.read.published import is_secondary_or_catalog
-from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.reader import Reader, fetch_zone
 from dns_api.operations.read.store import Record
 from dns_api.operations.read.views import server_group_of
 from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from lib.kube.client import Client
-from lib.kube.errors import Forbidden
+from lib.kube.errors import Forbidden, NotFound
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 from lib.zonemodel.name import ancestors
@@ -444,6 +444,22 @@ class ServerFinder:
             servers = await list_ready_servers(client, self._system_namespace, group)
             return tuple(each for each in servers if all(ip_address(at.host).is_loopback for at in each.addresses))
         return ()
+
+    async def find_local(self, zone: SharedZone) -> list[Target]:
+        """Return the servers on loopback that have another team's Zone. The result is empty outside the console.
+
+        The user may not read that Zone, so the caller must show no answer that has the records of others.
+        """
+        if (client := self._reader.host_client) is None or not is_hosted(zone):
+            return []
+        try:
+            group = server_group_of(await fetch_zone(client, zone.key))
+        except Forbidden, NotFound:
+            return []
+        servers = await self._list_local(group)
+        targets = [Target(server.name, address, is_direct=True) for server in servers for address in server.addresses]
+        self.dns_client.trusted.update(target.address for target in targets)
+        return targets
 
     async def _list_absent(self, zone: StoredZone) -> list[Target]:
         """Return the servers that have a credential but are not registered."""

@@ -10,6 +10,7 @@ from typing import Final
 
 from controllers.api.condition import ORDINARY_CHANGE_S, AdvisoryType, Reason, is_progress
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
+from controllers.api.grant_advice import reports_missing_grant
 from controllers.api.group import NODES, PODS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase
 from controllers.api.zone import BlockCause
@@ -17,7 +18,8 @@ from controllers.providers.hosted.servers import live_servers, unready_servers
 from controllers.registry import REGISTRATIONS
 from dns_api.operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
 from dns_api.operations.diagnose.finding import Finding
-from dns_api.operations.diagnose.runbook import find_action, find_cause
+from dns_api.operations.diagnose.frozen import mark_frozen
+from dns_api.operations.diagnose.runbook import explain_reason, find_action, find_cause
 from dns_api.operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices, published_names
 from dns_api.operations.read.conditions import POSITIVE_CONDITIONS, get_conditions, pending_reasons
 from dns_api.operations.read.installation import installed_name, is_embedded_api
@@ -25,14 +27,14 @@ from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.moves import current_status, describe_move, is_moving
 from dns_api.operations.read.name_servers import NOT_CONNECTED, list_name_servers
 from dns_api.operations.read.objects import StoredZone, parse_each
-from dns_api.operations.read.reader import Reader, get_optional
+from dns_api.operations.read.reader import Reader, get_optional, is_partial
 from dns_api.operations.read.scan import scan, scan_all
-from dns_api.operations.read.store import Record, StoredRecordSet, dnssec_status, find_owner
+from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, dnssec_status, find_owner
 from dns_api.operations.read.views import server_group_of
 from lib.base.text import pluralize
 from lib.base.timestamp import parse_time, utc_now
 from lib.kube.client import Client
-from lib.kube.errors import KubeError, NotFound, ResourceNotServed
+from lib.kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
 from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 from lib.zonemodel.hosted_zone import GROUP as HOSTED
 from lib.zonemodel.hosted_zone import MISSING_KEYS_FIELD, describe_missing_keys, group_service
@@ -60,7 +62,7 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
     total, unhealthy = 0, {failed: 0, warning: 0}
     pending = {failed: 0, warning: 0}  # Counted apart, so that a burst of changes hides no failure.
     zones: dict[ObjectKey, StoredZone | None] = {}
-    async for obj in scan_all(reader, ref):
+    async for obj in _scan_kind(reader, ref):
         if _is_waiting_source(obj):
             continue  # It can be an equal request. If not, the check of hostnames reports it.
         if ref is RECORD_SETS and await _is_evicted(reader, StoredRecordSet(obj), zones):
@@ -81,12 +83,49 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
         report = warning if _is_recent_change(obj) else failed
         pending[report] += 1
         if pending[report] <= MAX_REPORTED_OBJECTS:
-            yield report("objects", f"{ref.plural}/{_name(obj)}", "; ".join(reasons), _remedy(ref.plural, obj))
+            message = "; ".join(reasons)
+            if ref is RECORD_SETS and _lacks_grant(obj, message):
+                message = _describe_refusal(obj)
+            yield report("objects", f"{ref.plural}/{_name(obj)}", message, _remedy(ref.plural, obj))
     if not any(pending.values()):
         yield ok("objects", ref.plural, f"{pluralize(total, 'object')} ready" if total else "none")
     for report, count in pending.items():
         if (more := count - MAX_REPORTED_OBJECTS) > 0:
             yield report("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+
+
+def _lacks_grant(obj: ReadOnlyManifest, message: str) -> bool:
+    return StoredRecordSet(obj).reason == Reason.NOT_ALLOWED_BY_ZONE and reports_missing_grant(message)
+
+
+def _describe_refusal(obj: ReadOnlyManifest) -> str:
+    """Say what a Zone's refusal means for the record. The condition names neither the record nor the namespace."""
+    message, _ = explain_reason(obj, Reason.NOT_ALLOWED_BY_ZONE)
+    return f"not live ({Reason.NOT_ALLOWED_BY_ZONE}): {message}"
+
+
+async def _scan_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[ReadOnlyManifest]:
+    async for obj in scan_all(reader, ref):
+        yield obj
+    if ref is RECORD_SETS:
+        with suppress(Forbidden):
+            for record in await _list_faulty_elsewhere(reader):
+                yield record.manifest
+
+
+async def _list_faulty_elsewhere(reader: Reader) -> list[Record]:
+    """Return the records of other teams that do not work in the user's Zones, if the user cannot read their RecordSets.
+
+    A token for one zone finds such a record only in the ZoneUnit. The record table shows its problem, so doctor must too.
+    """
+    if await reader.can_list_all(RECORD_SETS):
+        return []
+    zones = [zone async for zone in scan_zones(reader)]
+    listed = await reader.list_record_sets([zone.key for zone in zones]) if zones else []
+    by_key = {zone.key: zone for zone in zones}
+    records = [Record(obj, by_key[ObjectKey(*zone_ref_key(obj))].domain) for obj in listed if is_partial(obj)]
+    marked = await mark_frozen(reader, zones, records)
+    return [record for record in marked if record.status is ObjectStatus.NOT_LIVE or record.health_reason]
 
 
 async def _is_evicted(reader: Reader, stored: StoredRecordSet, zones: dict[ObjectKey, StoredZone | None]) -> bool:
@@ -300,4 +339,6 @@ def _remedy(plural: str, obj: ReadOnlyManifest) -> str:
     unmet = (each for each in get_conditions(obj) if each.get("status") != "True")
     actions = (find_action(obj, each.get("reason", "")) for each in unmet)
     action = next((f"{each} " for each in actions if each is not None), "")
+    if is_partial(obj):  # The user cannot read the RecordSet.
+        return action.strip() or f"Ask the team of namespace {metadata['namespace']}."
     return f"{action}For details, run `dns-api describe {scope}{plural} {metadata['name']}`."

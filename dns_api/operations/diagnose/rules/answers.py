@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from controllers.api.condition import Reason
+from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.equal_requests import is_answered_by
 from controllers.api.routing import HealthState, read_health
 from controllers.api.traits import traits_of
@@ -19,6 +19,7 @@ from dns_api.operations.diagnose.observation import NEGATIVE, Answers, Chain, Lo
 from dns_api.operations.diagnose.runbook import explain_status
 from dns_api.operations.diagnose.zone_servers import is_example_name
 from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.reader import is_partial
 from dns_api.operations.read.store import ObjectStatus, Record
 from lib.base.text import format_list
 
@@ -159,6 +160,7 @@ def _explain_not_live(lookup: Lookup, zone: ZoneRecords, record: Record) -> Find
 
 def _check_health(zone: ZoneRecords, record: Record) -> Iterator[Finding]:
     if not (lines := format_list(record.health_lines, MAX_LISTED)):
+        yield from _check_health_condition(record)
         return
     provider = record.parsed.status.provider
     health = read_health(provider.data if provider else None)
@@ -169,6 +171,18 @@ def _check_health(zone: ZoneRecords, record: Record) -> Iterator[Finding]:
         yield Finding(Status.PROBLEM, f"every value of {record} fails its health check: {lines}", owner_of(record), fix)
     else:
         yield Finding(Status.WARNING, f"in {record}, {lines}", owner_of(record))
+
+
+def _check_health_condition(record: Record) -> Iterator[Finding]:
+    """Report failed health checks of a RecordSet that the user cannot read. Only its conditions are known then."""
+    healthy = record.conditions.find(AdvisoryType.HEALTHY)
+    if healthy is None or record.health_reason in ("", Reason.HEALTH_CHECK_PENDING) or not is_partial(record.manifest):
+        return
+    if healthy.reason == Reason.ALL_UNHEALTHY:
+        fix = f"ask the team of namespace {record.key.namespace} to repair the service"
+        yield Finding(Status.PROBLEM, f"every value of {record} fails its health check", owner_of(record), fix)
+    else:
+        yield Finding(Status.WARNING, f"in {record}: {healthy.message.removesuffix('.')}", owner_of(record))
 
 
 def summarize(answers: Answers) -> str:

@@ -56,7 +56,9 @@ def wildcard_provides_address(chain: Chain) -> Iterator[Finding]:
 def lacks_only_address(chain: Chain) -> bool:
     """Return whether clients would ask for an address, but the chain ends with other records."""
     data = chain.end.data
-    return chain.types == ADDRESS_TYPES and bool(data) and data.keys().isdisjoint(ADDRESS_TYPES)
+    # In another team's Zone, only the types of the user's own records are asked for.
+    was_asked = not chain.end.answers.keys().isdisjoint(ADDRESS_TYPES)
+    return chain.types == ADDRESS_TYPES and was_asked and bool(data) and data.keys().isdisjoint(ADDRESS_TYPES)
 
 
 def _has_inactive_record(end: Lookup) -> bool:

@@ -10,6 +10,8 @@ from typing import Final
 import dns.rdatatype
 
 from controllers.probe.answer import Answer, Question, parse_answer
+from dns_api.operations.diagnose.comparison import compare_answer, desired_record_set
+from dns_api.operations.diagnose.expectation import Match
 from dns_api.operations.diagnose.observation import (
     MAX_REDIRECTIONS,
     Answers,
@@ -27,7 +29,7 @@ from dns_api.operations.diagnose.observation import (
 from dns_api.operations.diagnose.trace.known import KnownZones
 from dns_api.operations.diagnose.zone_servers import Target, is_example_name
 from dns_api.operations.input.values import REVERSE_SUFFIXES
-from dns_api.operations.read.objects import StoredZone, servers_of
+from dns_api.operations.read.objects import SharedZone, StoredZone, servers_of
 from dns_api.operations.read.store import Record
 from lib.zonemodel.chain import ADDRESS_TYPES
 from lib.zonemodel.name import ancestors
@@ -124,6 +126,8 @@ class NameWalker:
         lookup = Lookup(name, authority, records, tuple(dict.fromkeys(["CNAME", *types]))[:MAX_TYPES], wants_all_types)
         if authority is not None and authority.targets:
             lookup = await self._ask_servers(lookup, authority)
+        elif authority is not None and (confirmed := await self._confirm_own_records(lookup, authority)):
+            lookup = confirmed
         elif not lookup.is_private or self._observer.has_chosen_resolver:  # The system's may be a public one.
             lookup = await self._ask_resolver(lookup)
         self.observations.append(lookup)
@@ -140,6 +144,24 @@ class NameWalker:
         replies = await asyncio.gather(*map(ask, authority.targets))
         by_server = dict(zip(map(str, authority.targets), replies, strict=True))
         return replace(lookup, answers=next(filter(is_usable, replies), {}), by_server=by_server)
+
+    async def _confirm_own_records(self, lookup: Lookup, authority: Authority) -> Lookup | None:
+        """Ask the servers on this machine for a tenant's own records in another team's Zone.
+
+        The tenant cannot reach those servers, and may not read the zone's other records. So only the names and types of
+        the tenant's records are asked for. If an answer has anything else, it is dropped, and the result is None.
+        """
+        zone = authority.records.zone if authority.records else None
+        own = [record for record in lookup.records if record.fqdn == lookup.name and record.type in lookup.types]
+        if not isinstance(zone, SharedZone) or not own:
+            return None
+        if any(record.parsed.status.audit for record in own):
+            return None  # The manager has found the record broken. That its servers have it must not look like success.
+        local = replace(authority, targets=await self._observer.finder.find_local(zone))
+        types = tuple(dict.fromkeys(str(record.type) for record in own))
+        asked = await self._ask_servers(replace(lookup, authority=local, types=types), local)
+        is_confirmed = all(_is_served_everywhere(record, zone, asked) for record in own)
+        return asked if asked.answers and is_confirmed else None
 
     async def _ask_resolver(self, lookup: Lookup) -> Lookup:
         replies = await asyncio.gather(
@@ -171,6 +193,17 @@ class NameWalker:
                 )
         has_views = len(self._observer.directory.views_of(authority.domain)) > 1
         self.observations.append(ClientAnswers(chain, authority, kind, has_views, resolved, tuple(forwarded), chosen))
+
+
+def _is_served_everywhere(record: Record, zone: StoredZone, lookup: Lookup) -> bool:
+    """Return whether each server has answered with the values of a record. An alias has the values of another name."""
+    if not record.values:
+        return False
+    declared = desired_record_set(record.parsed, zone)
+    return all(
+        compare_answer(server, record.parsed, declared, answers[record.type], Match.EXACT).matches
+        for server, answers in lookup.by_server.items()
+    )
 
 
 def _is_cut_off(seen: ZoneObservation) -> bool:

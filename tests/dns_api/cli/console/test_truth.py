@@ -6,13 +6,17 @@ import asyncio
 import html
 import json
 import re
+from contextlib import AsyncExitStack
+from functools import partial
 
 import pytest
 
 from tests.dns_api.cli.console.session import FormParser, Session, confirm, sign_in
-from tests.dns_api.cli.console.truth import DOWN, ROLES, Scene, scene, up, wait_for_findings
+from tests.dns_api.cli.console.truth import BACKUP, DOWN, ROLES, Scene, scene, up, wait_for_findings
 from tests.product.claim import claim
+from tests.product.harness import routed
 from tests.support.objects import record_set, to_yaml, zone
+from tools.polling import poll_until
 
 __all__ = ["scene", "up"]
 
@@ -167,6 +171,82 @@ async def test_a_lost_grant_is_a_plain_problem_and_an_eviction_is_none(scene: Sc
         assert await zone_health(owner) == [("ok", "Live")]
         assert f"{scene.team}/shop" not in await read(owner, "/doctor")
         assert "has evicted these records" in await read(tenant, "/doctor")
+
+
+async def test_whoever_reads_the_zone_sees_the_frozen_record_of_another_team(scene: Scene) -> None:
+    shop = f"shop.{scene.domain}"
+    await scene.run("record", "add", shop, "TXT", "hello", "--zone", f"{scene.namespace}/zone", "-n", scene.team)
+    problem = f"Namespace {scene.team} has no grant for shop TXT, so the record is frozen"
+    async with AsyncExitStack() as stack:
+        sessions = {role: await stack.enter_async_context(sign_in(await scene.sign_in_url(role))) for role in ROLES}
+        for session in sessions.values():
+            assert status_of(await read(session, scene.path), "shop") == ("ok", "Live")
+
+        await scene.run("zone", "grant", "zone", scene.team, "shop", "--remove", "--yes")
+        await scene.run("wait", "-n", scene.team, "rrset", "--for", "condition=Accepted=False")
+        await scene.run("wait", "zone")
+        for role, session in sessions.items():
+            for path in (scene.path, "/", "/doctor", f"/trace?name={shop}"):
+                page = await read(session, path)
+                assert problem in page, (role, path)
+                assert ("Grant the name" in page) == (role in ("owner", "admin")), (role, path)
+            assert status_of(await read(session, scene.path), "shop") == ("bad", "Not allowed by zone"), role
+            assert status_of(await read(session, f"/search?value={shop}"), shop) == ("bad", "Not allowed by zone"), role
+            assert problem in verdict(await read(session, "/doctor"), "summary")[1], role
+        # The frozen record keeps its name, so a token cannot take that over.
+        form = {"name": "shop", "type": "TXT", "values": "mine"}
+        assert f"namespace {scene.team}" in (await sessions["edit"].send(f"{scene.path}/record", form))[1]
+
+        await scene.run("zone", "grant", "zone", scene.team, "shop")
+        await scene.run("wait", "-n", scene.team, "rrset")
+        for role, session in sessions.items():
+            assert status_of(await read(session, scene.path), "shop") == ("ok", "Live"), role
+
+
+async def test_a_token_sees_that_the_servers_of_another_team_are_down(scene: Scene) -> None:
+    shop = f"shop.{scene.domain}"
+    check = {"protocol": "TCP", "port": scene.closed_port, "intervalSeconds": 1, "failureThreshold": 1}
+    theirs = routed(claim("shop", "A", DOWN).manifest(), healthCheck=check, backup=[BACKUP])
+    theirs["spec"]["zoneRef"] = {"namespace": scene.namespace, "name": "zone"}
+    await scene.run("apply", "-n", scene.team, "-f", "-", stdin=to_yaml(theirs))
+    await scene.run("record", "add", f"front.{scene.domain}", "CNAME", f"{shop}.")
+    listing = partial(scene.cli.in_namespace(scene.team).ok, "get", "recordsets", "-o", "json")
+    await asyncio.to_thread(poll_until, lambda: "AllUnhealthy" in listing(), "the health checks to fail")
+    await scene.run("wait", "zone,rrset")
+    async with sign_in(await scene.sign_in_url("view")) as session:
+        for name in ("shop", "front"):
+            assert status_of(await read(session, scene.path), name) == ("bad", "Unhealthy")
+            tone, headline = verdict(await read(session, f"/trace?name={name}.{scene.domain}"), "conclusion")
+            assert tone == "bad", headline
+            assert f"{shop} A fails its health check" in headline
+        doctor = await read(session, "/doctor")
+        assert verdict(doctor, "summary")[0] == "bad"
+        assert f"{DOWN} (connection refused)" in doctor
+        assert "Open the record" not in doctor
+
+
+async def test_a_tenant_traces_its_own_records_on_loopback_and_no_others(scene: Scene) -> None:
+    async def add(name: str, kind: str, value: str) -> None:
+        theirs = ["--zone", f"{scene.namespace}/zone", "-n", scene.team]
+        await scene.run("record", "add", f"{name}.{scene.domain}", kind, value, *theirs)
+
+    await scene.run("zone", "grant", "zone", scene.team, "*.shop")
+    await add("shop", "A", "192.0.2.7")
+    await add("www.shop", "CNAME", f"shop.{scene.domain}.")
+    await add("both.shop", "TXT", "hello")
+    await add("out.shop", "CNAME", f"secret.{scene.domain}.")
+    await add("alias.shop", "ALIAS", f"secret.{scene.domain}.")
+    await scene.run("record", "add", f"both.shop.{scene.domain}", "A", "192.0.2.1")
+    assert await asyncio.to_thread(scene.dig, "alias.shop") == {"192.0.2.1"}
+
+    answers = {"shop": "A 192.0.2.7", "www.shop": "A 192.0.2.7", "both.shop": "TXT"}
+    async with sign_in(await scene.sign_in_url("tenant")) as session:
+        for name in (*answers, "out.shop", "alias.shop", "secret", "missing"):
+            page = await read(session, f"/trace?name={name}.{scene.domain}")
+            tone, headline = verdict(page, "conclusion")
+            assert (tone == "ok") == (name in answers), headline
+            assert f"get {answers[name]}" in headline if name in answers else "unknown" in headline, headline
+            assert "192.0.2.1" not in page, name
 
 
 async def test_a_disabled_record_is_never_called_live(scene: Scene) -> None:
