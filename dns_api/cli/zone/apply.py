@@ -27,10 +27,10 @@ from dns_api.operations.imports.apply import (
     ProposedImport,
     list_leftovers,
     propose_import,
-    verify_import,
 )
 from dns_api.operations.imports.importer import ZoneImport, format_problems, format_summary
 from dns_api.operations.imports.pruning import PruningRefusedError
+from dns_api.operations.imports.verification import verify_import
 from dns_api.operations.output.errors import CommandError, NotInEffectError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn

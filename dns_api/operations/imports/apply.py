@@ -1,17 +1,15 @@
-"""Proposing and verifying an import: create the zone if necessary, and make it equal to the source."""
+"""Proposing an import: create the zone if necessary, and make it equal to the source."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.group import ZONES
-from controllers.api.server_group import is_private
 from controllers.api.zone_class import ZoneClass
-from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
 from dns_api.operations.change.builder import Apex, ImportTarget, read_apex
 from dns_api.operations.change.diff import Row, Section, compare_lines, with_remarks
@@ -22,9 +20,6 @@ from dns_api.operations.change.records import Change, apply_changes, check_chang
 from dns_api.operations.change.result import Deed
 from dns_api.operations.change.steps import AwaitRecords
 from dns_api.operations.change.waiting import wait_error, wait_unless_blocked
-from dns_api.operations.diagnose.comparison import Comparison
-from dns_api.operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
-from dns_api.operations.diagnose.zone_servers import list_ready_servers
 from dns_api.operations.history.authors import describe_taken_back, read_latest_edits
 from dns_api.operations.imports.convergence import Convergence, format_glue, plan_records
 from dns_api.operations.imports.fragment import merge_fragment
@@ -41,8 +36,7 @@ from dns_api.operations.imports.importer import ZoneImport, import_zone
 from dns_api.operations.imports.proxy import merge_proxy_settings
 from dns_api.operations.imports.pruning import PrunedShare, find_held_extra
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.output.notices import inform, warn
-from dns_api.operations.output.progress import ProgressCallback
+from dns_api.operations.output.notices import inform
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.connection import RFC2136
@@ -58,19 +52,19 @@ from dns_api.operations.read.zone_access import find_cloud_access
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.zones.cloud import with_cloud_account
 from dns_api.operations.zones.connection import ServerConnection, uses_own_server
-from dns_api.operations.zones.creation import CreateZone
 from dns_api.operations.zones.lifecycle import (
     NoZoneClassError,
     ZoneRequest,
     find_zone,
     parse_name_server,
 )
-from dns_api.operations.zones.unmanaged import read_listing
 from lib.base.text import pluralize
 from lib.kube.client import Client
-from lib.kube.errors import Forbidden
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.rrset import ZoneData
+
+if TYPE_CHECKING:
+    from dns_api.operations.zones.creation import CreateZone
 
 _SLOW_VALIDATION: Final = 1000
 
@@ -251,6 +245,8 @@ async def convert_source(
     # A file or another provider does not show who writes the records that the import would adopt.
     adopts = uses_own_server(zone) or options.adopted_id
     if adopts and not _is_own_listing(source, zone) and not source.is_fragment:
+        from dns_api.operations.zones.unmanaged import read_listing  # Slow to import.
+
         target = replace(target, listing=await read_listing(reader, zone, may_transfer=not reader.is_remote))
     result = await reader.compute(partial(import_zone, source, target, options.limit))
     if adoption := result.zone_manifests[-1]["spec"].get("adoption"):
@@ -394,6 +390,8 @@ async def find_destination(client: Client, request: ZoneRequest, options: Import
     if existing:
         _require_same_settings(existing, request)
         return Destination(existing, await read_zone_class(client, existing))
+    from dns_api.operations.zones.creation import CreateZone  # Slow to import, and most imports are repeated ones.
+
     request = await with_cloud_account(client, request)
     try:
         creation = await CreateZone.build(client, request, delegate=False)
@@ -497,38 +495,6 @@ def _sample_creations(changes: Sequence[Change]) -> list[Change]:
     """
     samples = {each.record.type: each for each in changes if not each.old}
     return [*samples.values(), *(each for each in changes if each.old)]
-
-
-async def verify_import(
-    client: Client, imported: ProposedImport, request: VerifyRequest, on_progress: ProgressCallback
-) -> Comparison | None:
-    """Compare a sample of an imported zone's answers with its records. Returns None if its servers cannot be found."""
-    if not imported.zone.is_readable:  # A team cannot find the name servers of a shared Zone.
-        return None
-    key = imported.zone.key
-    zone = await fetch_zone(client, key)
-    request = replace(request, zone=key.name)
-    if not request.servers and is_private(zone.provider_data):
-        warn("the records are live, but their answers were not compared, because a private zone has no name servers")
-        return None
-    if not request.servers and is_hosted(zone):
-        try:
-            await list_ready_servers(client, request.system_namespace)
-        except Forbidden:  # The delegation may still point to the previous provider.
-            warn("the records are live, but their answers were not compared, because you cannot list the name servers")
-            return None
-    uses_cloud_servers = not request.servers and find_cloud_access(zone.spec.provider.name) is not None
-    if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone.spec.provider.name):
-        # During a migration, the delegation still points to the previous provider.
-        request = replace(request, servers=tuple(map(parse_server, zone.status.name_servers)))
-    written = frozenset(each.record.key for each in imported.proposal.changes)
-    request = replace(request, is_import=True, written=written)
-    comparison = await verify_zone(Reader(client, request.namespace), request, on_progress)
-    if not uses_cloud_servers or any(each.addresses for each in comparison.round.servers):
-        return comparison
-    # The provider's API has confirmed the records. A machine behind an HTTP proxy often cannot resolve outside names.
-    warn("the records are live, but their answers were not compared, because the name servers' addresses are unknown")
-    return None
 
 
 def _is_zone_served(zone: Manifest | None) -> WaitState:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any, Final
 
 import dns.name
@@ -171,7 +171,11 @@ def _external_provider() -> ProviderRegistration:
     return EXTERNAL
 
 
-def _load_contract(provider: ProviderRegistration, ref: ProviderRef) -> Contract:
+@cache
+def _load_contract(name: str, version: str) -> Contract:
+    """Compiling a contract costs as much as converting a small zone, and one command can convert hundreds."""
+    provider = find_registration(name) or _external_provider()
+    ref = ProviderRef(name=name, version=version)
     contract = ContractCache().resolve(parse_provider(provider.provider_manifest()), ref)
     if not isinstance(contract, Contract):
         raise ZoneImportError(contract.message)
@@ -194,9 +198,8 @@ class _Importer:
             self._warnings.append(f"{target.provider.name} is not built in, so its own rules are not checked")
         self._provider = provider or _external_provider()
         self._style = self._provider.records
-        self._contract = _load_contract(
-            self._provider, target.provider if provider else self._provider.binding.provider
-        )
+        ref = target.provider if provider else self._provider.binding.provider
+        self._contract = _load_contract(ref.name, ref.version)
         self._same_provider = target.provider.name == source.provider
         self._adopted_id = target.adopted_id or (source.zone_id if self._same_provider else None)
         self._adopts = bool(self._adopted_id or self._provider.finds_zones_by_domain)

@@ -12,7 +12,7 @@ from typing import Any, BinaryIO, Final
 
 from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.change.builder import ZoneImportError
-from dns_api.operations.imports.formats import clouds, dnscontrol, octodns
+from dns_api.operations.imports.formats import dnscontrol, octodns
 from dns_api.operations.imports.formats.input_files import PIPED, STANDARD_INPUT, YAML_SUFFIXES, InputFiles, Syntax
 from dns_api.operations.imports.formats.master_file import (
     NO_FRAGMENT_ORIGIN,
@@ -206,12 +206,8 @@ class SourceReader:
     def _read_documents(self, path: Path, documents: Sequence[Any], origin: str | None, *, is_yaml: bool) -> None:
         first = documents[0] if documents else {}
         items = [item for each in documents for item in (each if isinstance(each, list) else [each])]
-        if _has_field(items[:1], "ResourceRecordSets"):
-            self.found.zones.append(clouds.read_route53(items, origin))
-        elif _has_field(items, "ResourceRecords"):  # The result of `--query ResourceRecordSets`.
-            self.found.zones.append(clouds.read_route53([{"ResourceRecordSets": items}], origin))
-        elif _is_google_list(items):
-            self.found.zones.append(clouds.read_google(items, origin))
+        if zone := _read_cloud_listing(items, origin):
+            self.found.zones.append(zone)
         elif is_configuration(first):
             self._read_configuration(Configuration(path, first, self._files))
         elif is_yaml:
@@ -324,6 +320,18 @@ def origin_from_file_name(name: str) -> str | None:
     # A name such as db.192.0.2 abbreviates a reverse zone, and the order of its numbers is only a convention.
     is_domain = "." in domain and not domain.rpartition(".")[2].isdigit()
     return domain if is_domain and not validate_domain_name(domain) else None
+
+
+def _read_cloud_listing(items: Sequence[Any], origin: str | None) -> SourceZone | None:
+    """Read the output of the AWS CLI or of gcloud. Return None if the items are something else."""
+    if not _has_field(items[:1], "ResourceRecordSets") and _has_field(items, "ResourceRecords"):
+        items = [{"ResourceRecordSets": items}]  # The result of `--query ResourceRecordSets`.
+    is_route53 = _has_field(items[:1], "ResourceRecordSets")
+    if not is_route53 and not _is_google_list(items):
+        return None
+    from dns_api.operations.imports.formats import clouds  # Slow to import.
+
+    return clouds.read_route53(items, origin) if is_route53 else clouds.read_google(items, origin)
 
 
 def _has_field(items: Sequence[Any], name: str) -> bool:

@@ -89,7 +89,7 @@ async def plan(client: Client, text: str, *, prune: bool = False, **request: Any
 def verify(monkeypatch: pytest.MonkeyPatch) -> AsyncMock:
     """Replace the DNS queries that follow an import with a comparison of nothing."""
     mock = AsyncMock(return_value=Comparison(AsyncMock(servers=[]), []))
-    monkeypatch.setattr("dns_api.operations.imports.apply.verify_zone", mock)
+    monkeypatch.setattr("dns_api.operations.imports.verification.verify_zone", mock)
     return mock
 
 
