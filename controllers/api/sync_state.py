@@ -56,7 +56,7 @@ class SyncMark:
         directory: The namespace and the name of the sync.
         state_id: The ID of its SyncState.
         declared: The digest of what the directory has declared.
-        written: The digest of the TTL and values that the sync has left in the RecordSet.
+        written: The digest of the TTL, the values and the options that the sync has left in the RecordSet.
     """
 
     directory: ObjectKey

@@ -7,6 +7,7 @@ that may have records is therefore either read or reported as an error.
 from __future__ import annotations
 
 import re
+import textwrap
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -20,7 +21,7 @@ from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats import octodns
 from dns_api.operations.imports.formats.input_files import YAML_SUFFIXES, InputFiles, Syntax
-from dns_api.operations.imports.formats.master_file import is_fragment
+from dns_api.operations.imports.formats.master_file import is_fragment, read_fragment
 from dns_api.operations.imports.formats.octodns_config import Configuration, is_configuration
 from dns_api.operations.imports.formats.recovery import locate_records
 from dns_api.operations.imports.formats.scope import ReadScope
@@ -30,6 +31,7 @@ from dns_api.operations.output.errors import CommandError
 from lib.base.files import decode_text
 from lib.base.paths import is_dir
 from lib.kube.documents import Document, ReadBudget, parse_file, prepare_for_apply
+from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.budget import LimitError
 from lib.zonemodel.zonefile.reader import Location
@@ -42,8 +44,9 @@ _ZONE_FILE_NAME: Final = re.compile(r"^db\.|\.(zone|db)$", re.IGNORECASE)
 _MANIFEST: Final = re.compile(
     r"""(?:^|[{,])[ \t-]*["']?(?:apiVersion["']?\s*:|kind["']?\s*:\s*["']?(?:RecordSet|Zone))""", re.MULTILINE
 )
-_RECORD_FIELD: Final = re.compile(r"^[ \t-]+(?:values?|ttl):", re.MULTILINE)
-_RECORD_TYPE: Final = re.compile(r"""\btype["']?\s*:\s*["']?[A-Z][A-Za-z0-9/]*""")
+_TYPES: Final = "|".join([*RecordType, "ALIAS", "SPF", r"\w+Provider/\w+"])
+_RECORD_TYPE: Final = re.compile(rf"""\bt\w*["']?:[ \t]*["']?(?:{_TYPES})["']?[ \t]*(?:[,}}#]|$)""", re.MULTILINE)
+_SNIFFED_CHARS: Final = 32
 _COPY: Final = re.compile(r"\.(bak|orig)$|~$")
 _CORE_KINDS: Final = ("Namespace", "Secret")
 
@@ -66,28 +69,51 @@ class ZoneFile:
         lines = self._lines.get((name, kind)) or self._lines.get((name, "")) or self._lines.get((name, "ALIAS"))
         return str(lines[0] if lines else self.path)
 
+    def locate_all(self, name: str, kind: str) -> str:
+        """Return every line of a record set."""
+        lines = self._lines.get((name, kind), ())
+        if len(lines) < 2 or len({each.file for each in lines}) > 1:
+            return self.locate(name, kind)
+        return f"the lines {', '.join(str(each.line) for each in lines)} of {lines[0].file}"
+
+    @property
+    def is_yaml(self) -> bool:
+        return is_dir(self.path) or self._files.find_syntax(self.path) is not Syntax.MASTER_FILE
+
     def list_split_sets(self) -> Iterator[tuple[str, str, Sequence[Location]]]:
         """Yield each record set that has values in several of the files that this one includes, with those lines."""
         if not is_dir(self.path) and "$INCLUDE" in self._files.read_text(self.path).upper():
-            yield from ((*key, lines) for key, lines in self._lines.items() if len(lines) > 1)
+            for key, lines in self._lines.items():
+                first_lines = {each.file: each for each in reversed(lines)}
+                if len(first_lines) > 1:
+                    yield *key, sorted(first_lines.values(), key=lines.index)
 
     @cached_property
     def _lines(self) -> Mapping[tuple[str, str], Sequence[Location]]:
-        """The first line of each name and type in each file. This reads the file again, so it is mostly for messages."""
+        """The lines of each name and type. This reads the file again, so it is mostly for messages."""
         if is_dir(self.path):
             return {}
         if self._files.find_syntax(self.path) is Syntax.YAML:
             return {(key.lower() or "@", ""): [line] for key, line in self._files.locate_keys(self.path).items()}
-        by_file: dict[tuple[str, str], dict[str, Location]] = defaultdict(dict)
+        lines: dict[tuple[str, str], list[Location]] = defaultdict(list)
         for owner, kind, line in locate_records(self._files.read_zone(self.path), self.domain, self.path, self._files):
-            by_file[self.source.relative(owner), kind].setdefault(line.file, line)
-        return {key: list(lines.values()) for key, lines in by_file.items()}
+            lines[self.source.relative(owner), kind].append(line)
+        return dict(lines)
 
 
 @dataclass(slots=True)
 class Directory:
-    """The content of a directory. `ignored` has the manifests of kinds that are not about DNS."""
+    """The content of a directory.
 
+    Attributes:
+        ignored: The manifests of kinds that are not about DNS.
+        skipped: The files that declare nothing.
+        paths: The file of each of the `documents`, by its location.
+    """
+
+    root: Path
+    skipped: set[Path] = field(default_factory=set)
+    paths: dict[str, Path] = field(default_factory=dict)
     zone_files: list[ZoneFile] = field(default_factory=list)
     documents: list[Document] = field(default_factory=list)
     ignored: list[Document] = field(default_factory=list)
@@ -98,9 +124,9 @@ def read_directory(root: Path, default_ttl_s: int | None = None, allowed: Sequen
     """Read a directory at any depth. `default_ttl_s` and `allowed` are as for `read_zones`. Raises CommandError."""
     if not is_dir(root):
         raise CommandError(f"{root} is not a directory", "name the directory that has the zone files and manifests")
-    reader = _TreeReader(InputFiles(ReadScope.around(root, allowed)), default_ttl_s)
+    reader = _TreeReader(root, InputFiles(ReadScope.around(root, allowed)), default_ttl_s)
     try:
-        found = reader.read(root)
+        found = reader.read()
     except LimitError as error:
         raise CommandError(str(error)) from error
     except OSError as error:
@@ -111,25 +137,30 @@ def read_directory(root: Path, default_ttl_s: int | None = None, allowed: Sequen
 
 
 class _TreeReader:
-    def __init__(self, files: InputFiles, default_ttl_s: int | None) -> None:
+    def __init__(self, root: Path, files: InputFiles, default_ttl_s: int | None) -> None:
         self._files, self._default_ttl_s = files, default_ttl_s
         self._probe = SourceReader(None, None, files)
-        self._found = Directory(errors=self._probe.found.errors)
+        self._found = Directory(root, errors=self._probe.found.errors)
 
-    def read(self, root: Path) -> Directory:
-        paths = list(self._walk(root, set()))
+    def read(self) -> Directory:
+        paths = list(self._walk(self._found.root, set()))
         manifests = [each for each in paths if self._has_manifests(each)]
         used = {each.resolve() for each in manifests}
         for path in (each for each in paths if each.resolve() not in used):
             if self._probe.is_configuration_file(path):
                 used |= {path.resolve(), *self._read_configuration(path)}
-        used |= {included for each in paths for included in self._probe.included_files(each)}
-        zone_paths = [each for each in paths if each.resolve() not in used and self._may_have_records(each)]
+        included = {file for each in paths for file in self._probe.included_files(each)}
+        for path in (each for each in paths if each.resolve() in included and self._peek(each) in ("", "\n")):
+            self._found.errors.append(f"{path} is empty; restore its records, or leave a comment in it to have none")
+        others = [each for each in paths if each.resolve() not in used | included]
+        zone_paths = list(filter(self._may_have_records, others))
         self._files.reserve_files(self._probe.list_files(zone_paths))
         for path in zone_paths:
             with self._probe.report_errors(str(path)):
                 self._read_zone_file(path)
         self._read_manifests(manifests)
+        declaring = {*self._found.paths.values(), *(each.path for each in self._found.zone_files)}
+        self._found.skipped = {*others, *manifests} - declaring
         return self._found
 
     def _walk(self, directory: Path, seen: set[Path]) -> Iterator[Path]:
@@ -163,19 +194,21 @@ class _TreeReader:
         if _COPY.search(path.name):
             return False
         named = origin_from_file_name(path.name)
-        if NOT_A_ZONE.search(path.name):  # Some of these suffixes are top-level domains, as in example.md.
-            states_domain = re.compile(rf"^(\$ORIGIN\s+)?{re.escape(named or '')}\.\s", re.MULTILINE)
-            return bool(named and states_domain.search(self._peek(path) or ""))
         text = self._peek(path)
+        if NOT_A_ZONE.search(path.name):  # Some of these suffixes are top-level domains, and any file can be renamed.
+            return bool(text and "```" not in text and _is_master_file(text) and has_mostly_entries(text))
+        if text is not None and "\0" in text[:_SNIFFED_CHARS]:
+            return False
         if text is None or _ZONE_FILE_NAME.search(path.name) or _ZONE_LINE.search(text):
             return True
         if path.suffix.lower() in YAML_SUFFIXES:
-            return "." in path.stem or bool(_RECORD_TYPE.search(text) and "value" in text)
+            is_blank = "." in path.stem and text.strip(" \r\n-") in ("", "{}")
+            return is_blank or bool(_RECORD_TYPE.search(text) or _ORIGIN.search(text))
         if path.suffix.lower() == ".json":
             return any(word in text for word in ("ResourceRecords", "rrdatas", '"domains"'))
         if not text.strip():
             return named is not None
-        return "\0" not in text and bool(not is_fragment(text) or _ORIGIN.search(text) or has_mostly_entries(text))
+        return _is_master_file(text) or has_mostly_entries(text) or has_mostly_entries(textwrap.dedent(text))
 
     def _read_configuration(self, path: Path) -> set[Path]:
         """Read the zones of an octoDNS configuration, and return the files and directories that they come from."""
@@ -200,11 +233,16 @@ class _TreeReader:
             reader.read_split_zone(path, path.name)
         elif is_master_file:
             self._read_master_file(reader, path)
-        elif path.suffix.lower() in YAML_SUFFIXES and "." not in path.stem:
-            self._read_unnamed_yaml(reader, path)
+        elif _ORIGIN.search(self._files.read_text(path)):
+            raise ZoneImportError("the file has the lines of a zone file; give it a name that does not end in .yaml")
         else:
-            reader.read_file(path, None)
-            if not reader.found.zones and _RECORD_FIELD.search(self._files.read_text(path)):
+            is_unnamed = path.suffix.lower() in YAML_SUFFIXES and "." not in path.stem
+            origin = self._domain_in_zone_line(path) if is_unnamed else None
+            if is_unnamed and origin is None:
+                fix = f"name it DOMAIN.yaml, or add the line `# {ZONE_LINE} DOMAIN`"
+                raise ZoneImportError(f"the file has octoDNS records, but names no domain; {fix}")
+            reader.read_file(path, origin)
+            if not reader.found.zones and not reader.found.errors:
                 raise ZoneImportError(
                     "no entry has a type; correct the records, or hide the file if it is no octoDNS zone"
                 )
@@ -228,19 +266,16 @@ class _TreeReader:
                 fix = "start it with $ORIGIN DOMAIN., or hide the file if it is no zone file"
                 raise ZoneImportError(f"the file has records, but names no domain; {fix}")
             reader.read_file(path, origin, allows_fragment=True)
+        elif stated and self._includes_no_soa(text, stated[1], path):
+            reader.found.zones.append(
+                read_fragment(text, None, str(path), self._default_ttl_s, path.parent, self._files)
+            )
         else:
             reader.read_file(path, None, allows_fragment=True)
 
-    def _read_unnamed_yaml(self, reader: SourceReader, path: Path) -> None:
-        """Read a YAML file whose name has no domain. Other programs' files, such as mkdocs.yml, are left out."""
-        origin = self._domain_in_zone_line(path)
-        with suppress(*(() if origin else (TypeError, ValueError, AttributeError))):
-            reader.read_file(path, origin or "unnamed.invalid")
-        if origin is None and any(each.rrsets or each.aliases or each.routed for each in reader.found.zones):
-            fix = f"name it DOMAIN.yaml, or add the line `# {ZONE_LINE} DOMAIN`"
-            raise ZoneImportError(f"the file has octoDNS records, but names no domain; {fix}")
-        if origin is None:
-            reader.found.zones.clear()
+    def _includes_no_soa(self, text: str, origin: str, path: Path) -> bool:
+        has_include = "$INCLUDE" in text.upper()
+        return has_include and all(kind != "SOA" for _, kind, _ in locate_records(text, origin, path, self._files))
 
     def _zone_line(self, path: Path) -> str:
         names = set() if is_dir(path) else set(_ZONE_LINE.findall(self._files.read_text(path)))
@@ -258,13 +293,19 @@ class _TreeReader:
 
     def _read_manifests(self, paths: Sequence[Path]) -> None:
         parsed, budget = [], ReadBudget()
-        for each in (document for path in paths for document in parse_file(path, budget)):
-            if isinstance(each, Document) and not _is_about_dns(each):
-                self._found.ignored.append(each)
-            else:
-                parsed.append(each)
+        for path in paths:
+            for each in parse_file(path, budget):
+                if isinstance(each, Document) and not _is_about_dns(each):
+                    self._found.ignored.append(each)
+                else:
+                    parsed.append(each)
+                    self._found.paths[each.location] = path
         self._found.documents, errors = prepare_for_apply(parsed)
         self._found.errors += map(str, errors)
+
+
+def _is_master_file(text: str) -> bool:
+    return not is_fragment(text) or bool(_ORIGIN.search(text))
 
 
 def _is_about_dns(document: Document) -> bool:

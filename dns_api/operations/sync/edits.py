@@ -16,7 +16,7 @@ from __future__ import annotations
 import hashlib
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Final
 
@@ -24,6 +24,7 @@ import orjson
 
 from controllers.api.sync_state import SYNC_ANNOTATION, SyncMark, read_mark
 from dns_api.operations.imports.convergence import is_equal, list_answer
+from dns_api.operations.input.routing import members_of, routing_of
 from dns_api.operations.read.store import Record
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.sync.state import State
@@ -62,7 +63,14 @@ class Wanted:
             return False
         if self.manifest_location:
             return digest_record(live) == self.digest
+        if is_edited(live) and self.lacks_weights_of(live):
+            return False
         return live.disabled == self.record.disabled and is_equal(live, self.record)
+
+    def lacks_weights_of(self, live: Record | None) -> bool:
+        """A zone file cannot express routing, but a weight of 0 takes an address away all the same."""
+        has_members = live is not None and bool(members_of(routing_of(live.manifest["spec"]) or {}))
+        return has_members and not routing_of(self.record.manifest["spec"])
 
     def mark(self, record: Record, state: State) -> Record:
         """Return `record` with the annotation that says that this sync has written it."""
@@ -76,7 +84,7 @@ def digest_record(record: Record) -> str:
 
 
 def _digest_answer(record: Record) -> str:
-    return digest_of([list_answer(record), record.disabled], 8)
+    return digest_record(record)[:8]
 
 
 class Outcome(Enum):
@@ -127,7 +135,7 @@ def mark_of(record: Record) -> SyncMark | None:
 
 
 def is_edited(record: Record) -> bool:
-    """Return whether the TTL or the values of a synced RecordSet are not those that the sync has left."""
+    """Return whether the TTL, the values or the options of a synced RecordSet are not those that the sync has left."""
     mark = mark_of(record)
     return mark is not None and mark.written != _digest_answer(record)
 
@@ -156,6 +164,13 @@ def decide(wanted: Sequence[Wanted], editor: ZoneEditor, namespace: str, state: 
         last = mark.declared if mark and state.has_written(mark) else state.digests.get(each.subject)
         decisions.append(Decision(each, live, rivals, _judge(each, live, rivals, last, overwrite=overwrite), last))
     replaced = {rival.key for each in decisions if each.outcome is not Outcome.KEEPS_EDIT for rival in each.rivals}
+    # Suppose that a CNAME has replaced `www A` and `www TXT`. If the file brings TXT back, the name needs its A too.
+    decisions = [
+        replace(each, outcome=Outcome.REPLACES_EDIT)
+        if each.outcome is Outcome.KEEPS_EDIT and any(rival.key in replaced for rival in each.rivals)
+        else each
+        for each in decisions
+    ]
     return Decisions(decisions, removed, [each for each in others.values() if each.key not in replaced], synced)
 
 

@@ -1,12 +1,10 @@
 """Planning the manifests of a directory: those of Zones, classes and other objects, and the validation of RecordSets.
 
-As with records, a manifest that has not changed since the last sync is not applied again. So an eviction or a grant
-that someone has made with a command survives an unrelated merge. A sync deletes none of these objects.
+`fields.py` decides which fields of a stored object to write. A sync deletes none of these objects.
 """
 
 from __future__ import annotations
 
-import base64
 import copy
 import json
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
@@ -17,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from dns_api.operations.change.action import current_action
 from dns_api.operations.change.diff import Row, Section
 from dns_api.operations.change.manifests import ApplyOptions, Write, apply_documents, overlay
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
@@ -28,8 +27,9 @@ from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import find_owner
 from dns_api.operations.read.waiting import wait_for
-from dns_api.operations.sync.edits import digest_of
-from dns_api.operations.sync.state import State
+from dns_api.operations.sync.fields import NO_DIGEST, compare_fields, content_of, digest_fields
+from dns_api.operations.sync.state import FIELD_MANAGER, State
+from dns_api.standalone.patch.merge_patch import merge_patch
 from lib.base.timestamp import format_now
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
@@ -41,18 +41,24 @@ if TYPE_CHECKING:
     from dns_api.operations.plan.simulated_apply import DryRun
 
 _SIMULATED: Final = (NAMESPACES, PROVIDERS, ZONE_CLASSES, ZONES)
-_NO_DIGEST: Final = "-"
-"""Stands for the digest of a Secret, from which everyone with the role view could guess a weak password."""
+_RECREATED: Final = (NAMESPACES, ZONE_CLASSES, ZONES)
+"""The kinds that the records need. Any other object, such as a revoked update key, stays deleted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Declared:
-    """A manifest with its namespace, and the stored object. `is_readable` is false if the user may not get that."""
+    """A manifest with its namespace, and the stored object.
+
+    Attributes:
+        is_readable: Whether the user may get the stored object.
+        patch: The merge patch for `live`. Without a stored object, the manifest is applied instead.
+    """
 
     document: Document
     ref: ResourceRef
     live: Manifest | None
     is_readable: bool = True
+    patch: Manifest = field(default_factory=dict)
 
     @property
     def key(self) -> ObjectKey:
@@ -60,33 +66,11 @@ class Declared:
 
     @property
     def subject(self) -> str:
-        """The object's line in the SyncState."""
+        """What the object's lines in the SyncState start with."""
         return f"{self.ref.api_version} {self.ref.kind} {self.key.namespace}/{self.key.name}"
-
-    @property
-    def digest(self) -> str:
-        return _NO_DIGEST if self.ref == SECRETS else digest_of(_content_of(self.document.content))
-
-    @property
-    def differs(self) -> bool:
-        """Whether the stored object lacks something that the manifest declares."""
-        stored = _content_of(self.live or {})
-        return self.live is None or overlay(stored, _content_of(self.document.content)) != stored
 
     def __str__(self) -> str:
         return f"{self.ref.kind} {self.key}"
-
-
-def _content_of(manifest: Manifest) -> Manifest:
-    """Return what a manifest declares, in the form in which the API server stores it."""
-    content = {
-        name: each for name, each in manifest.items() if name not in ("apiVersion", "kind", "metadata", "status")
-    }
-    content |= {name: each for name, each in manifest.get("metadata", {}).items() if name in ("labels", "annotations")}
-    if isinstance(texts := content.pop("stringData", None), dict):
-        encoded = {name: base64.b64encode(str(each).encode()).decode() for name, each in texts.items()}
-        content["data"] = overlay(content.get("data"), encoded)
-    return content
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,23 +115,34 @@ class ApplyObjects(Step):
 
 
 async def _apply(client: Client, declared: Sequence[Declared], is_dry_run: bool) -> list[Write]:
-    options = ApplyOptions("", dry_run=is_dry_run, force=True)
-    writes = []
-    async for result in apply_documents(client, [copy.deepcopy(each.document) for each in declared], options):
-        if isinstance(result, DocumentError):
-            raise CommandError(str(result))
-        writes.append(result.write)
+    """Write the objects in the order of their dependencies."""
+    options, writes = ApplyOptions("", dry_run=is_dry_run, force=True), []
+    for each in sorted(declared, key=lambda each: each.document.stage):
+        if each.live:
+            writes.append(Write(each.ref, each.live, await _patch(client, each, each.live, is_dry_run)))
+            continue
+        async for result in apply_documents(client, [copy.deepcopy(each.document)], options):
+            if isinstance(result, DocumentError):
+                raise CommandError(str(result))
+            writes.append(result.write)
     return writes
+
+
+async def _patch(client: Client, declared: Declared, live: Manifest, is_dry_run: bool) -> Manifest:
+    patch = declared.patch
+    if declared.ref in (ZONES, ZONE_CLASSES) and "spec" in patch and not is_dry_run:
+        stamp = current_action().stamp_patch({}, live["metadata"]["generation"], FIELD_MANAGER)
+        patch = overlay(patch, stamp)
+    return await client.patch_merge(declared.ref, patch, **declared.key._asdict(), dry_run=is_dry_run)
 
 
 def _compare(declared: Declared, write: Write) -> Iterator[Row]:
     from controllers.core.preview.zone_diff import diff_fields  # Slow to import.
 
     if declared.ref == SECRETS or not declared.is_readable:
-        if declared.differs:
-            yield Row(str(declared), "", (), (), ["its content is not shown"])
+        yield Row(str(declared), "", (), (), ["its content is not shown"])
         return
-    changes = list(diff_fields(_content_of(write.old or {}), _content_of(write.manifest)))
+    changes = list(diff_fields(content_of(write.old or {}), content_of(write.manifest)))
     for change in changes:
         old, new = ([] if each is None else [json.dumps(each)] for each in (change.before, change.after))
         yield Row(f"{declared} {change.field}", "", old, new)
@@ -206,27 +201,33 @@ async def plan_objects(
     record_sets = [
         each for each in documents if each.kind == RECORD_SETS.kind and each.api_version == RECORD_SETS.api_version
     ]
-    locations = {each.location for each in record_sets}
+    locations, synced = {each.location for each in record_sets}, _group_digests(state)
     for document in (each for each in documents if each.location not in locations):
         try:
             declared = await _read_live(reader, discovery, document)
         except (ResourceNotServed, CommandError) as error:
             plan.errors.append(f"{document.location}: {error}")
             continue
-        plan.digests[declared.subject] = declared.digest
+        digests = digest_fields(declared.document.content)
+        plan.digests |= {f"{declared.subject} {path}": each for path, each in ({"[]": NO_DIGEST} | digests).items()}
         if declared.ref == ZONES and declared.live:
             plan.zones[declared.key] = declared.live
-        if _needs_apply(
-            plan, declared, state.digests.get(declared.subject), overwrite=overwrite, is_dry_run=is_dry_run
-        ):
-            pending.append(declared)
+        last = synced.pop(declared.subject, None)
+        if written := _decide(plan, declared, last, overwrite=overwrite, is_dry_run=is_dry_run):
+            pending.append(written)
     if pending or record_sets:
         await _simulate(reader, plan, pending, record_sets)
-    adopted = (each for each in plan.applied if each[0].live and each[0].subject not in state.digests)
-    plan.differing = [str(declared) for declared, write in adopted if any(_compare(declared, write))]
-    removed = [each for each in state.digests if each not in plan.digests]
-    plan.leftovers += [each async for each in _describe_removed(reader.client, discovery, removed)]
+    plan.leftovers += [each async for each in _describe_removed(reader.client, discovery, list(synced))]
     return plan
+
+
+def _group_digests(state: State) -> dict[str, dict[str, str]]:
+    """Return the digests of each object's fields. The empty path is there for an object that declares no field."""
+    by_object: dict[str, dict[str, str]] = {}
+    for line, digest in state.digests.items():
+        subject, _, path = line.partition(" [")
+        by_object.setdefault(subject, {}).update({} if path == "]" else {f"[{path}": digest})
+    return by_object
 
 
 async def _read_live(reader: Reader, discovery: Discovery, document: Document) -> Declared:
@@ -247,24 +248,50 @@ async def _read_live(reader: Reader, discovery: Discovery, document: Document) -
         return Declared(document, ref, None, is_readable=False)
 
 
-def _needs_apply(plan: ObjectPlan, declared: Declared, last: str | None, *, overwrite: bool, is_dry_run: bool) -> bool:
-    """Decide about one manifest, whose digest at the last sync was `last`, and note in `plan` why it is not applied."""
-    is_secret = declared.ref == SECRETS
+def _decide(
+    plan: ObjectPlan, declared: Declared, last: Mapping[str, str] | None, *, overwrite: bool, is_dry_run: bool
+) -> Declared | None:
+    """Return a manifest with its patch if it is to be written, and note in `plan` what stays different.
+
+    `last` has the digests of its fields at the last sync.
+    """
+    content, location = declared.document.content, declared.document.location
+    is_unchanged, is_secret = last == digest_fields(content), declared.ref == SECRETS
     if not declared.is_readable:
-        is_skipped = last == declared.digest and (is_dry_run or not is_secret)
-        if is_skipped and is_secret:
+        if is_unchanged and is_secret and is_dry_run:
             plan.unchecked.append(str(declared))
-        return not is_skipped
-    if declared.live and (owner := find_owner(declared.live)):
-        if declared.differs:
-            plan.errors.append(f"{declared.document.location}: {declared} is managed by {owner.name}; {owner.hint}")
-        return False
-    if last != declared.digest or is_secret or overwrite or not declared.differs:
-        return declared.differs or last != declared.digest
-    fate = "changed" if declared.live else "deleted"
-    problem = f"{declared} was {fate} after the last sync, and stays so"
-    plan.leftovers.append(CommandError(problem, f"commit that to {declared.document.location}, or use --overwrite"))
-    return False
+        return None if is_unchanged and (is_dry_run or not is_secret) else declared
+    if declared.live is None:
+        if not is_unchanged or overwrite or declared.ref in _RECREATED:
+            return declared
+        plan.leftovers.append(
+            CommandError(f"{declared} was deleted, and stays so", f"remove {location}, or use --overwrite")
+        )
+        return None
+    fields = compare_fields(content, declared.live, last or {}, overwrite=overwrite)
+    if fields.edited:
+        problem = f"{declared} was changed in {', '.join(fields.edited)}, and stays so"
+        plan.leftovers.append(CommandError(problem, f"commit that to {location}, or use --overwrite"))
+    if fields.patch and (owner := find_owner(declared.live)):
+        plan.errors.append(f"{location}: {declared} is managed by {owner.name}; {owner.hint}")
+    if fields.patch and last is None:
+        plan.differing.append(str(declared))
+    return replace(declared, patch=fields.patch) if fields.patch else None
+
+
+def _as_patched(declared: Declared) -> Document:
+    """Return a manifest of the object as its patch leaves it."""
+    if declared.live is None:
+        return declared.document
+    given, patched = declared.document.content, merge_patch(content_of(declared.live), declared.patch)
+    metadata = {name: given["metadata"][name] for name in ("name", "namespace") if name in given["metadata"]}
+    type_meta = {name: given[name] for name in ("apiVersion", "kind")}
+    return replace(declared.document, content=type_meta | patched | {"metadata": patched["metadata"] | metadata})
+
+
+def _only_removals(patch: Manifest) -> Manifest:
+    inner = {name: _only_removals(each) if isinstance(each, dict) else each for name, each in patch.items()}
+    return {name: each for name, each in inner.items() if each is None or (isinstance(each, dict) and each)}
 
 
 async def _simulate(
@@ -274,21 +301,24 @@ async def _simulate(
     from dns_api.operations.plan.simulated_apply import DryRun  # Slow to import, and zone files need neither.
     from dns_api.operations.plan.visible_objects import list_visible_objects
 
-    documents = [*(each.document for each in pending if each.ref in _SIMULATED and each.is_readable), *record_sets]
+    documents = [*(_as_patched(each) for each in pending if each.ref in _SIMULATED and each.is_readable), *record_sets]
     named = (each.content["metadata"].get("namespace") for each in documents)
     has_zones = any(each.ref in (ZONES, ZONE_CLASSES) for each in pending)
     kinds = (*_SIMULATED, ZONE_UNITS) if has_zones else _SIMULATED
     objects = await list_visible_objects(reader.client, [reader.namespace, *filter(None, named)], kinds)
+    for each in (each for each in pending if each.live and each.key in objects.get(each.ref, ())):
+        # The simulation applies manifests, which would leave the fields that another field manager has set.
+        objects[each.ref][each.key] = merge_patch(objects[each.ref][each.key], _only_removals(each.patch))
     options = ApplyOptions(reader.namespace, dry_run=True, force=True)
     dry_run = DryRun(objects, options, format_now(), is_filtered=not await reader.can_list_all(ZONES))
     plan.errors += (str(each) for each in await dry_run.run(documents) if isinstance(each, DocumentError))
 
     for declared in pending:
-        given = declared.document.content
         write = dry_run.writes.get((declared.ref, declared.key))
-        plan.applied.append((declared, write or Write(declared.ref, declared.live, overlay(declared.live, given))))
-    plan.zones |= {key: each.manifest for (ref, key), each in dry_run.writes.items() if ref == ZONES}
-    plan.classes = {key: each.manifest for (ref, key), each in dry_run.writes.items() if ref == ZONE_CLASSES}
+        patched = merge_patch(declared.live, declared.patch) if declared.live else declared.document.content
+        plan.applied.append((declared, Write(declared.ref, declared.live, write.manifest if write else patched)))
+    plan.zones |= {key: each.manifest for key, each in plan.list_written(ZONES).items()}
+    plan.classes = {key: each.manifest for key, each in plan.list_written(ZONE_CLASSES).items()}
     for document in record_sets:
         identity = document.identity(reader.namespace)
         if write := dry_run.writes.get((RECORD_SETS, ObjectKey(identity.namespace, identity.name))):
@@ -333,4 +363,4 @@ async def _describe_removed(
 
 
 def format_zone_deletion(zone: ObjectKey) -> str:
-    return f"dns-api zone delete {zone} --with-records"
+    return f"dns-api zone delete {zone}"

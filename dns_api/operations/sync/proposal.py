@@ -11,9 +11,11 @@ The steps are ordered so that a sync can be killed at any write, and even be fol
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+import os
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Final
 
 from controllers.api.condition import ConditionStatus
@@ -26,15 +28,18 @@ from dns_api.operations.change.review import Plan, review
 from dns_api.operations.change.steps import AwaitRecords
 from dns_api.operations.history.authors import read_latest_edits
 from dns_api.operations.imports.apply import ImportRecords
+from dns_api.operations.imports.header import PatchHeader
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import ObjectStatus, Record, list_records
 from dns_api.operations.sync import report
 from dns_api.operations.sync.directory import Directory
 from dns_api.operations.sync.edits import Outcome, mark_of
+from dns_api.operations.sync.fields import NO_DIGEST
 from dns_api.operations.sync.objects import ObjectPlan, format_zone_deletion, plan_objects
-from dns_api.operations.sync.state import SaveState, State, read_states
+from dns_api.operations.sync.state import FILE, SaveState, State, read_states
 from dns_api.operations.sync.steps import MarkRecords, SyncRecords
 from dns_api.operations.sync.targets import TargetFinder, find_duplicates
 from dns_api.operations.sync.zone import ZonePlan, plan_zone
@@ -88,6 +93,17 @@ def _require_usable(errors: Sequence[str]) -> None:
         raise CommandError(f"nothing was changed, because the directory cannot be used as it is\n  {listed}")
 
 
+def _find_emptied_files(directory: Directory, states: Iterable[State]) -> Iterator[str]:
+    """Yield an error for each file that had records and is no longer recognized, as after a failed download."""
+    known = {entry for state in states for entry in state.digests}
+    for path in sorted(each for each in directory.skipped if _file_entry(directory, each) in known):
+        yield f"{path} had records at the last sync, and has none that can be read now; restore it, or delete the file"
+
+
+def _file_entry(directory: Directory, path: Path) -> str:
+    return FILE + escape_line(os.path.relpath(path, directory.root))
+
+
 async def plan_sync(
     reader: Reader, directory: Directory, request: SyncRequest, on_progress: ProgressCallback = ignore_progress
 ) -> SyncPlan:
@@ -96,6 +112,7 @@ async def plan_sync(
     key = ObjectKey(reader.namespace, request.name)
     states = await read_states(reader, key)
     own_state = states.pop(None, None) or State(key, None)
+    _require_usable(list(_find_emptied_files(directory, states.values())))
     objects = await plan_objects(
         reader, directory.documents, own_state, overwrite=request.overwrite, is_dry_run=request.is_dry_run
     )
@@ -126,6 +143,11 @@ async def plan_sync(
         except ZoneImportError as error:
             errors.append(f"{declaration.zone.domain}: {error}")
             continue
+        paths = [
+            *(each.path for each in declaration.files),
+            *(directory.paths[each.location] for each in declaration.manifests),
+        ]
+        plan.digests |= {_file_entry(directory, each): NO_DIGEST for each in paths}
         errors += plan.errors or await builder.add_zone(plan)
     _require_usable(errors)
     return await builder.finish(own_state, directory)
@@ -181,9 +203,9 @@ class _Builder:
         zone = plan.declaration.zone
         self._add_steps(plan)
         edits = await read_latest_edits(self.reader.client, zone) if report.has_edits(plan) else {}
-        self.leftovers += report.list_kept_edits(plan, edits)
-        self.notes += report.list_notes(plan, edits)
-        if plan.records.changes or plan.is_header_new:
+        self.leftovers += (*plan.header.leftovers, *report.list_kept_edits(plan, edits))
+        self.notes += (*plan.header.notes, *report.list_notes(plan, edits))
+        if plan.records.changes or plan.header.is_new:
             self.notes += plan.imported.proposal.notes
             self.warnings += report.list_warnings(plan)
         self._add_unfinished(plan)
@@ -208,7 +230,11 @@ class _Builder:
             if not isinstance(step, ImportRecords):
                 self.steps.append(step)
             elif step.records.changes or step.rows or plan.declaration.destination.is_new:
-                self.steps.append(SyncRecords.of(step, is_zone_changed=self._changes_zone(plan)))
+                self.steps.append(
+                    SyncRecords.of(
+                        step, is_chosen=bool(plan.header.request.name), is_zone_changed=self._changes_zone(plan)
+                    )
+                )
 
     def _changes_zone(self, plan: ZonePlan) -> bool:
         zone = plan.declaration.zone
@@ -301,6 +327,7 @@ class _Builder:
             notes.append(
                 f"Not compared, because you cannot read them: {format_list(self.objects.unchecked, report.MAX_LISTED)}"
             )
+        self.warnings += _describe_needed_role(steps) if self.request.is_dry_run else ()
         proposal = Proposal(steps, f"Sync of {self.request.name}", notes, self.warnings)
         plan = await review(self.reader, proposal, is_thorough=True, is_read_only=True)
         # The editor has seen the other namespaces' records in the ZoneUnits, and the grants are checked above.
@@ -323,10 +350,19 @@ class _Builder:
         )
 
     def _list_remarks(self) -> Iterator[str]:
-        if others := sum(len(each.decisions.others) for each in self.plans):
-            yield f"not in Git: {pluralize(others, 'record set')}"
+        if others := [record for each in self.plans for record in each.decisions.others]:
+            yield escape_line(f"not in Git: {format_list(others, 3)}")
         if self.objects.unchecked:
             yield f"not compared: {format_list(self.objects.unchecked, 3)}"
+
+
+def _describe_needed_role(steps: Sequence[Step]) -> Iterator[str]:
+    """A plan cannot know the credentials of the merge, and most merge jobs may only write records."""
+    kinds = {each["kind"] for step in steps for each in step.manifests()}
+    kinds |= {ZONE_CLASSES.kind for each in steps if isinstance(each, PatchHeader)}
+    if kinds:
+        role = "the role admin" if kinds == {ZONES.kind} else "more than a token's role"
+        yield f"the sync writes objects of the kind {' and '.join(sorted(kinds))}, so it needs {role}"
 
 
 def _is_needed(step: Step) -> bool:

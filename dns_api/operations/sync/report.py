@@ -10,11 +10,14 @@ from dns_api.operations.history.authors import Edit, Subject
 from dns_api.operations.imports.exporter import ZoneExportError, format_lines
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.store import Record, blocks_record_changes, guard_message
+from dns_api.operations.sync.directory import ZoneFile
 from dns_api.operations.sync.edits import Decision, Outcome, is_edited
-from dns_api.operations.sync.zone import FIELD_MANAGER, ZonePlan
+from dns_api.operations.sync.state import FIELD_MANAGER
+from dns_api.operations.sync.zone import ZonePlan
 from lib.base.text import format_list
 
 MAX_LISTED: Final = 20
+_PLAIN_TYPES: Final = ("A", "AAAA", "CNAME", "NS", "PTR")
 
 
 def has_edits(plan: ZonePlan) -> bool:
@@ -45,14 +48,40 @@ def _quote_lines(plan: ZonePlan, records: list[Record]) -> str:
     return " and ".join(f"`{' '.join(each.split(chr(9)))}`" for each in lines)
 
 
+def _quote_octodns(record: Record) -> str:
+    """Return the entry of an octoDNS file or, for a type with several fields, a description of it."""
+    if record.type not in _PLAIN_TYPES or not record.values:
+        return f"the octoDNS form of `{'` and `'.join(record.format_lines())}`"
+    values = f"value: {record.values[0]}" if len(record.values) == 1 else f"values: [{', '.join(record.values)}]"
+    return f"`{{type: {record.type}, ttl: {record.ttl}, {values}}}`"
+
+
+def _advise_commit(plan: ZonePlan, decision: Decision) -> str:
+    """Return the commit that makes the directory agree with an edit."""
+    record, present = decision.wanted.record, [decision.live] if decision.live else list(decision.rivals)
+    place = plan.declaration.find_place(record.name, record.type)
+    is_file = isinstance(place, ZoneFile)
+    lines = (
+        place.locate_all(record.name, record.type)
+        if isinstance(place, ZoneFile)
+        else plan.declaration.locate(record.name, record.type)
+    )
+    if not present:
+        return f"remove {lines}"
+    is_octodns = isinstance(place, ZoneFile) and place.is_yaml
+    if not is_file or decision.wanted.lacks_weights_of(decision.live) or (is_octodns and present[0].disabled):
+        key = present[0].key
+        return f"replace {lines} with a manifest that has the spec of `dns-api get recordset {key.name} -n {key.namespace} -o yaml`"
+    if is_octodns:
+        return f"replace the {record.type} entry at {lines} with {' and '.join(map(_quote_octodns, present))}"
+    return f"replace {lines} with {_quote_lines(plan, present)}"
+
+
 def list_kept_edits(plan: ZonePlan, edits: Mapping[Subject, Edit]) -> Iterator[CommandError]:
     for decision in plan.decisions.having(Outcome.KEEPS_EDIT):
         record = decision.wanted.record
-        place = plan.declaration.locate(record.name, record.type)
-        present = [decision.live] if decision.live else list(decision.rivals)
-        commit = f"put {_quote_lines(plan, present)} in the place of {place}" if present else f"remove it from {place}"
         problem = f"{record} was {_fate(decision)}{_credit(edits, plan, record)}, and stays so"
-        yield CommandError(problem, f"{commit}, or use --overwrite to restore it")
+        yield CommandError(problem, f"{_advise_commit(plan, decision)}, or use --overwrite to restore it")
 
 
 def list_notes(plan: ZonePlan, edits: Mapping[Subject, Edit]) -> Iterator[str]:

@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from typing import Final
 
 from controllers.api.meta import FullRef
 from controllers.api.sync_state import MAX_DIGESTS_CHARS, SYNC_STATES, SyncMark, SyncStateSpec
@@ -19,6 +20,10 @@ from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, Conflict, Forbidden, NotFound, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey
+
+FIELD_MANAGER: Final = "dns-api-sync"
+FILE: Final = "file "
+"""Starts the entry of a SyncState for a file that has declared records."""
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -11,7 +11,7 @@ from dns_api.operations.change.records import Change, apply_changes, check_chang
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.imports.apply import ImportRecords
 from dns_api.operations.read.store import short_name
-from dns_api.operations.sync.zone import FIELD_MANAGER
+from dns_api.operations.sync.state import FIELD_MANAGER
 from lib.base.text import pluralize
 from lib.kube.client import Client
 
@@ -28,11 +28,11 @@ class SyncRecords(ImportRecords):
     is_zone_changed: bool = False
 
     @classmethod
-    def of(cls, step: ImportRecords, *, is_zone_changed: bool) -> SyncRecords:
+    def of(cls, step: ImportRecords, *, is_chosen: bool, is_zone_changed: bool) -> SyncRecords:
         # A record that was refused earlier is a leftover. Waiting for it would fail every merge that changes others.
         records = replace(step.records, unchanged=[each for each in step.records.unchanged if not each.is_rejected])
         values = {each.name: getattr(step, each.name) for each in fields(step)}
-        return cls(**values | {"records": records}, is_zone_changed=is_zone_changed)
+        return cls(**values | {"records": records, "is_chosen": is_chosen}, is_zone_changed=is_zone_changed)
 
     def deeds(self) -> Sequence[Deed]:
         names = {str(each.record) for each in self.records.changes}

@@ -11,8 +11,9 @@ from controllers.api.group import ZONES
 from controllers.api.zone_class import parse_zone_class
 from controllers.providers.hosted.config import BINDING as HOSTED
 from controllers.providers.shared.source_zone import SourceZone, type_name
-from dns_api.operations.change.builder import ZoneImportError
+from dns_api.operations.change.builder import DEDICATED_ANNOTATION, ZoneImportError
 from dns_api.operations.imports.apply import Destination, ImportOptions, find_destination, requested_apex
+from dns_api.operations.imports.formats.sources import origin_from_file_name
 from dns_api.operations.imports.importer import zone_domain
 from dns_api.operations.input.values import parse_zone_key
 from dns_api.operations.output.errors import CommandError
@@ -27,6 +28,7 @@ from dns_api.operations.sync.directory import ZONE_LINE, ZoneFile
 from dns_api.operations.sync.objects import ObjectPlan
 from dns_api.operations.sync.state import Target
 from dns_api.operations.zones.lifecycle import ZoneRequest
+from lib.base.spelling import is_one_edit_away
 from lib.kube.documents import Document
 from lib.kube.errors import Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey
@@ -51,10 +53,13 @@ class Declaration:
 
     def locate(self, name: str, kind: str) -> str:
         """Return where a record set is declared."""
-        place = self._places.get((name, kind)) or self._places.get((name, "")) or next(iter(self.files), None)
+        place = self.find_place(name, kind)
         if isinstance(place, Document):
             return place.location
         return place.locate(name, kind) if place else "the directory"
+
+    def find_place(self, name: str, kind: str) -> ZoneFile | Document | None:
+        return self._places.get((name, kind)) or self._places.get((name, "")) or next(iter(self.files), None)
 
     @cached_property
     def _places(self) -> Mapping[tuple[str, str], ZoneFile | Document]:
@@ -114,6 +119,13 @@ def find_duplicates(declarations: Sequence[Declaration]) -> Iterator[str]:
                     each.locate(name, kind) if isinstance(each, ZoneFile) else each.location for each in (other, place)
                 ]
                 yield describe(zone, name, kind, lines)
+
+
+def _is_borrowed(destination: Destination) -> bool:
+    """A token would get the class of another zone, and the owner a new one. A plan must not depend on who makes it."""
+    zone_class = destination.zone_class
+    generated_for = zone_class.meta.annotations.get(DEDICATED_ANNOTATION) if zone_class else None
+    return generated_for not in (None, destination.zone.domain)
 
 
 class TargetFinder:
@@ -238,11 +250,18 @@ class TargetFinder:
             raise CommandError(
                 f"Zone {file.zone_name} does not exist", "correct that name, or declare the new view in a manifest"
             )
+        in_name = origin_from_file_name(file.path.name)
+        if in_name and in_name != file.domain and is_one_edit_away(in_name, file.domain):
+            problem = f"the file is for {file.domain}, which has no Zone, but is named after {in_name}"
+            raise CommandError(problem, "correct the domain, or rename the file")
         namespace = named.namespace if named else self._reader.namespace
         request = ZoneRequest(zone_domain(file.source), namespace, name=named.name if named else file.zone_name or None)
         request = replace(request, apex=requested_apex(file.source, request))
         try:
             destination = await find_destination(self._reader.client, request, ImportOptions())
+            if _is_borrowed(destination):
+                request = replace(request, with_class=True)
+                destination = await find_destination(self._reader.client, request, ImportOptions())
         except CommandError as error:
             raise CommandError(error.plain, "a manifest of the Zone can name its class") from error
         self._declared[destination.zone.key] = destination.zone

@@ -12,8 +12,7 @@ from typing import Final
 
 from controllers.api.action import NOTE_ANNOTATIONS
 from controllers.api.group import with_core_finalizer
-from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason, SourceZone
-from dns_api.operations.change.builder import Apex
+from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason
 from dns_api.operations.change.records import Change
 from dns_api.operations.imports.apply import (
     Conversion,
@@ -21,14 +20,11 @@ from dns_api.operations.imports.apply import (
     ProposedImport,
     convert_source,
     propose_changes,
-    requested_apex,
 )
 from dns_api.operations.imports.convergence import Convergence, find_obstacle, plan_records
-from dns_api.operations.imports.header import find_class_claim
 from dns_api.operations.imports.importer import ZoneImport
 from dns_api.operations.imports.proxy import merge_proxy_settings
 from dns_api.operations.imports.pruning import PrunedShare
-from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import Owner, Record, short_name
 from dns_api.operations.records.editor import ZoneEditor
@@ -39,20 +35,18 @@ from dns_api.operations.sync.edits import (
     Wanted,
     decide,
     declared_content,
-    digest_of,
     digest_record,
     mark_of,
 )
-from dns_api.operations.sync.state import State, describe_holder
+from dns_api.operations.sync.header import HeaderDecision, decide_header
+from dns_api.operations.sync.state import FIELD_MANAGER, State, describe_holder
 from dns_api.operations.sync.targets import Declaration, join_sources
-from dns_api.operations.zones.lifecycle import ZoneRequest, is_dedicated
 from lib.base.text import format_list
-from lib.kube.errors import Forbidden
 from lib.kube.objects import ObjectKey
 
-FIELD_MANAGER: Final = "dns-api-sync"
-_HEADER: Final = "@ SOA"
-"""The entry of the SyncState for the SOA and apex NS records, without the serial."""
+_PROXY_FIX: Final = (
+    "; give it the TTL 1 and the comment `cf_tags=cf-proxied:true`, or end the proxy with `cf_tags=cf-proxied:false`"
+)
 
 
 @dataclass(slots=True)
@@ -68,6 +62,7 @@ class ZonePlan:
 
     declaration: Declaration
     state: State
+    header: HeaderDecision
     conversion: Conversion
     decisions: Decisions
     records: Convergence
@@ -76,10 +71,6 @@ class ZonePlan:
     digests: dict[str, str] = field(default_factory=dict)
     pruned: PrunedShare = field(default_factory=PrunedShare)
     errors: list[str] = field(default_factory=list)
-
-    @property
-    def is_header_new(self) -> bool:
-        return self.digests.get(_HEADER) not in (None, self.state.digests.get(_HEADER))
 
 
 async def plan_zone(
@@ -94,11 +85,9 @@ async def plan_zone(
     """Plan one target. `is_declared` says that a manifest has the Zone's settings. Raises the errors of an import."""
     zone, namespace = declaration.zone, declaration.namespace
     source = join_sources([each.source for each in declaration.files], zone.domain)
-    request, header_digest = await _request_header(reader, declaration, source, state, is_declared=is_declared)
-    options = ImportOptions(field_manager=FIELD_MANAGER, domains=domains, is_read_only=True)
-    if not is_hosted(zone) or is_declared or state.digests.get(_HEADER) is None:
-        options = replace(options, zone=zone)  # Only a difference in the name servers is worth a report.
-    conversion = await convert_source(reader, source, request, options, declaration.destination)
+    header = await decide_header(reader, declaration, source, state, is_declared=is_declared, overwrite=overwrite)
+    options = ImportOptions(zone=zone, field_manager=FIELD_MANAGER, domains=domains, is_read_only=True)
+    conversion = await convert_source(reader, source, header.request, options, declaration.destination)
     conversion, foreign = await _respect_other_directories(reader, conversion, state)
     editor, merged = conversion.editor, merge_proxy_settings(conversion.result, source, conversion.editor)
 
@@ -108,7 +97,7 @@ async def plan_zone(
     kept = {(each.wanted.record.name, each.wanted.record.type) for each in decisions.having(Outcome.KEEPS_EDIT)}
     result = replace(
         merged,
-        record_sets=tuple(each.wanted.record.manifest for each in written if not each.wanted.manifest_location),
+        record_sets=tuple(each.wanted.record.manifest for each in written if not _is_exact(each)),
         changed=tuple(each for each in merged.changed if (each.name, each.type) not in kept),
     )
     unwanted = {each.key: each for each in (*decisions.removed, *(rival for each in written for rival in each.rivals))}
@@ -118,42 +107,18 @@ async def plan_zone(
     marks, digests = _mark(records, decisions, state)
 
     imported = await propose_changes(reader, replace(conversion, result=result), records, options)
-    plan = ZonePlan(declaration, state, conversion, decisions, records, imported, marks, digests)
-    plan.digests |= {_HEADER: header_digest} if header_digest else {}
+    plan = ZonePlan(declaration, state, header, conversion, decisions, records, imported, marks, digests)
+    plan.digests |= header.digests
     named = {each.record.name for each in wanted}
     plan.pruned = PrunedShare(sum(each.name not in named for each in decisions.removed), decisions.synced)
     plan.errors = list(_list_errors(declaration, imported.result, wanted, foreign))
     return plan
 
 
-async def _request_header(
-    reader: Reader, declaration: Declaration, source: SourceZone, state: State, *, is_declared: bool
-) -> tuple[ZoneRequest, str]:
-    """Return what to ask of the zone's SOA and NS settings, and the digest of what the files say about them.
-
-    They follow the file only when the file changes them, and only in a class that belongs to this zone alone.
-    """
-    zone, zone_class = declaration.zone, declaration.destination.zone_class
-    is_chosen = bool(declaration.manifests) or any(each.zone_name for each in declaration.files)
-    request = ZoneRequest(zone.domain, declaration.namespace, name=zone.key.name if is_chosen else None)
-    apex = requested_apex(source, request)
-    if apex.serial is None and not apex.parameters["nameServers"]:
-        return request, ""
-    soa = {name: value for name, value in apex.parameters.get("soa", {}).items() if name != "minSerial"}
-    unnumbered = {**apex.parameters, "soa": soa}
-    digest, last = digest_of(unnumbered), state.digests.get(_HEADER)
-    if declaration.destination.creation:
-        return replace(request, apex=apex), digest
-    if digest == last or not zone.is_readable:
-        return request, digest
-    if last and not is_declared and zone_class and is_hosted(zone) and is_dedicated(zone_class, zone.domain):
-        try:
-            is_free = await find_class_claim(reader.client, zone) is None
-        except Forbidden:
-            is_free = False
-        if is_free:
-            return replace(request, apex=apex, with_class=True), digest
-    return replace(request, apex=Apex(None, unnumbered)), digest
+def _is_exact(decision: Decision) -> bool:
+    """Return whether a record set gets exactly its declared options. The importer would keep weights that were added."""
+    takes_weights_back = decision.outcome is Outcome.REPLACES_EDIT and decision.wanted.lacks_weights_of(decision.live)
+    return bool(decision.wanted.manifest_location) or takes_weights_back
 
 
 async def _respect_other_directories(
@@ -205,7 +170,7 @@ def _plan_manifests(
     plan: Convergence, conversion: Conversion, written: Sequence[Decision], leaving: Collection[ObjectKey]
 ) -> None:
     """Plan the RecordSet manifests. Unlike a line of a zone file, a manifest also says which options a record lacks."""
-    declared = [each for each in written if each.wanted.manifest_location]
+    declared = list(filter(_is_exact, written))
     if not declared:
         return
     editor, zone = conversion.editor, conversion.destination.zone
@@ -285,5 +250,11 @@ def _list_errors(
         yield f"{skipped.name} {skipped.type} of {result.domain}: {skipped.reason}; {detail}"
     for changed in result.changed:
         line = declaration.locate(changed.name, changed.type)
-        yield f"{changed.name} {changed.type} of {result.domain} cannot be published as {line} says: {changed.detail}"
+        problem = (
+            f"{changed.name} {changed.type} of {result.domain} cannot be published as {line} says: {changed.detail}"
+        )
+        is_proxied = any(
+            each.is_adjusted and each.record.is_proxied and each.record.name == changed.name for each in wanted
+        )
+        yield problem + (_PROXY_FIX if is_proxied else "")
     yield from (f"{result.domain}: {each}" for each in result.assumptions)

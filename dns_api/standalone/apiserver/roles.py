@@ -19,6 +19,7 @@ from controllers.api.group import (
     CONFIRM_CHANGE,
     CORE_FINALIZER,
     DESCRIPTION,
+    FALLBACK_ANNOTATION,
     GROUP,
     KEEP_RECORDS,
     LEASES,
@@ -145,7 +146,8 @@ RULES: Final[Mapping[tuple[str, str], Rule]] = {
     _RECORD_SETS: Rule(
         _EDIT,
         _refers_to,
-        metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS, CONFIRM_DELETION, SYNC_ANNOTATION},
+        metadata=_NOTES
+        | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS, CONFIRM_DELETION, SYNC_ANNOTATION, FALLBACK_ANNOTATION},
     ),
     (GROUP, "syncstates"): Rule(_EDIT, _refers_to),
     (ENDPOINT_GROUP, "endpointrecordsets"): Rule(_EDIT, metadata=_NOTES | {PTR_ANNOTATION}),

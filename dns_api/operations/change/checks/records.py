@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import AsyncIterator
+from contextlib import suppress
 
 from controllers.api.proxy import PROXIABLE_TYPES
-from controllers.api.sync_state import read_mark
+from controllers.api.sync_state import SYNC_STATES, read_mark
 from controllers.api.traits import traits_of
 from dns_api.operations.change.checks.evidence import MAX_LISTED, Evidence
 from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.proposal import Fate
 from dns_api.operations.change.proxy_warnings import find_proxy_warnings
 from dns_api.operations.change.records import Change, split_replacements
+from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import Owner, Record, short_name
 from dns_api.operations.read.switches import find_health_warnings
 from lib.base.text import format_list
+from lib.kube.errors import Forbidden
 from lib.kube.objects import ObjectKey
 
 
@@ -85,15 +88,24 @@ async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
     for old in (each.old for each in evidence.changes):
         if old and old.owner and old.derivation is None:
             yield Concern(describe_override(str(old), old.owner))
-    synced: dict[ObjectKey, list[Record]] = defaultdict(list)
+    synced: dict[tuple[ObjectKey, str], list[Record]] = defaultdict(list)
     for change in (
         each for effect in evidence.having(Fate.KEPT) if not effect.is_from_directory for each in effect.changes
     ):
         if change.old and _edits_answer(change) and (mark := read_mark(change.old.meta.annotations)):
-            synced[mark.directory].append(change.old)
-    for directory, records in synced.items():
+            synced[mark.directory, mark.state_id].append(change.old)
+    for (directory, state_id), records in synced.items():
+        if await _is_released(evidence.reader, directory.namespace, state_id):
+            continue
         problem = f"the directory {short_name(directory)} in Git has {format_list(records, MAX_LISTED)}"
         yield Concern(f"{problem}; its sync keeps this change, so make it there too")
+
+
+async def _is_released(reader: Reader, namespace: str, state_id: str) -> bool:
+    """The annotations stay when a SyncState is deleted."""
+    with suppress(Forbidden):
+        return all(each["spec"]["id"] != state_id for each in await reader.list_objects(SYNC_STATES, namespace))
+    return False
 
 
 def _edits_answer(change: Change) -> bool:

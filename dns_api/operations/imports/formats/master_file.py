@@ -59,7 +59,7 @@ def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: in
         with listen(lambda _: None) if errors else nullcontext():  # A whole file would repeat them as warnings.
             is_whole = not is_fragment(text)
             source = (
-                read_master_text(text, origin, name) if is_whole else _read_fragment(text, origin, name, default_ttl_s)
+                read_master_text(text, origin, name) if is_whole else read_fragment(text, origin, name, default_ttl_s)
             )
     except ZoneFileError as error:
         raise join_errors([*errors, error]) from error
@@ -68,14 +68,24 @@ def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: in
     return source
 
 
-def _read_fragment(text: str, origin: str | None, name: str, default_ttl_s: int | None) -> SourceZone:
+def read_fragment(
+    text: str,
+    origin: str | None,
+    name: str,
+    default_ttl_s: int | None,
+    directory: Path | None = None,
+    files: IncludedFiles | None = None,
+) -> SourceZone:
+    """Read a master file without an SOA record. `directory` and `files` are for $INCLUDE. Raises ZoneFileError."""
     require_master_format(text, name)
     if origin is None and (directive := _ORIGIN.search(text)):
         origin = directive[1]
     if origin is None:
         raise Location(name, 1).error(NO_FRAGMENT_ORIGIN)
     unparsed: list[UnparsedRecord] = []
-    source = _read_records(text, name, lambda standard: parse_fragment(standard, origin, name, unparsed), unparsed)
+    source = _read_records(
+        text, name, lambda standard: parse_fragment(standard, origin, name, unparsed, directory, files), unparsed
+    )
     source.gap = "a source without an SOA record is not a whole zone"
     has_routing = any(each.reason is SkipReason.ROUTING for each in source.skipped)
     if not source.rrsets and not source.aliases and not has_routing and not source.disabled:

@@ -81,14 +81,21 @@ def parse_whole_zone(
     return build_zone(sets, wire_apex, warnings)
 
 
-def parse_fragment(text: str, origin: str, name: str, unparsed: list[UnparsedRecord]) -> ZoneData:
+def parse_fragment(
+    text: str,
+    origin: str,
+    name: str,
+    unparsed: list[UnparsedRecord],
+    directory: Path | None = None,
+    files: IncludedFiles | None = None,
+) -> ZoneData:
     """Parse some records of the zone `origin` like `parse_whole_zone`, but require neither an SOA record nor TTLs.
 
     If neither a record set's lines nor a $TTL directive give it a TTL, the record set gets UNSTATED_TTL_S.
     """
     apex = parse_origin(origin, Location(name, 1))
     warnings: list[str] = []
-    reader = _FragmentReader(text, name, apex, None, ttl=TtlState(default_s=UNSTATED_TTL_S))
+    reader = _FragmentReader(text, name, apex, directory, files=files, ttl=TtlState(default_s=UNSTATED_TTL_S))
     return build_zone(reader.read_sets(unparsed, warnings), WireName(apex.to_digestable()), warnings)
 
 
