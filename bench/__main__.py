@@ -3,8 +3,6 @@
 Exits with status 1 if a target is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import fnmatch
 import inspect

@@ -1,7 +1,5 @@
 """Admission webhook latency over TLS, for RecordSets whose Provider has many validation rules."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

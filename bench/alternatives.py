@@ -7,8 +7,6 @@
 - Records are created and edited as Kubernetes objects. See `bench.powerdns_operator`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 Each figure adds up the command and `dns-api up`, from the start of the command until `dns-api up` is idle again.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import resource

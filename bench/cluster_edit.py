@@ -5,8 +5,6 @@ one name server and the admission webhooks installed. What an idle cluster uses 
 The API server's memory is compared with the same RecordSets and edits before the manager has seen them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator

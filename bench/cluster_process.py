@@ -4,8 +4,6 @@ kube-apiserver rejects loopback endpoints, so these benchmarks run under `tools/
 binaries from `make tools`.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import sys

@@ -1,7 +1,5 @@
 """CPU time of short commands in a zone of 50 RecordSets, and of `kubectl get recordsets`. It is mostly start-up."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess

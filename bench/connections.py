@@ -4,8 +4,6 @@ A container's memory limit also covers socket buffers, so the result adds the da
 peak resident set size. The idle timeout is raised, which has the effect of an attacker that keeps its connections active.
 """
 
-from __future__ import annotations
-
 import resource
 import socket
 import ssl

@@ -3,8 +3,6 @@
 It counts `dns-api up` with its child processes: the console, the API server, the controllers and the name server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Time and memory that `dns-api up` needs to program thousands of RecordSets, measured from the first request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final

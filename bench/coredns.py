@@ -3,8 +3,6 @@
 `python -m bench.coredns` takes a few minutes and downloads several hundred megabytes.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Zone files for the name server benchmarks."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from pathlib import Path

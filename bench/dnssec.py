@@ -1,7 +1,5 @@
 """The CPU time to sign a zone, compared with Knot's kzonesign, and the edit latency of a signed zone."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 import subprocess

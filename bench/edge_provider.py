@@ -1,7 +1,5 @@
 """A realistically complex Provider with option and adoption schemas, twelve CEL rules and validation toggles."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from controllers.api.group import API_VERSION

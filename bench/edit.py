@@ -1,7 +1,5 @@
 """Latency from an API write until the change appears in DNS responses, and how it depends on the size of the zone."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

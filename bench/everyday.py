@@ -5,8 +5,6 @@ The larger one then grows to each further size, which is compared with the first
 CPU time is that of the command and of `dns-api up`, including the work that follows the response.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections import defaultdict
@@ -51,8 +49,8 @@ RESTART_CPU: Final = Row("CPU from a restart to the first change")
 RESTART_TIME: Final = Row("time from a restart to the first change")
 
 
-Sample = dict[Row, float]
-Runs = dict[int, list[float]]
+type Sample = dict[Row, float]
+type Runs = dict[int, list[float]]
 """The results for each number of zones."""
 
 _owners = (f"new{number}" for number in count())

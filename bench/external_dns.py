@@ -1,7 +1,5 @@
 """Build external-dns in .tools: `python -m bench.external_dns`. DNS_API_EXTERNAL_DNS names a binary to use instead."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

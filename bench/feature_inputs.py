@@ -1,7 +1,5 @@
 """Inputs for `bench.features`, drawn from a seed so that no code is tuned to them."""
 
-from __future__ import annotations
-
 import random
 import string
 from collections.abc import Iterator

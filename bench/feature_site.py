@@ -1,7 +1,5 @@
 """A running `dns-api up` with a client for each interface, and the cost of an action on it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -5,8 +5,6 @@ The result is the growth of the CPU time, divided by the growth of the work: 1 f
 The worst result comes first. `fleet` times the cloud providers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

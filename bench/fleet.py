@@ -8,8 +8,6 @@ The chart's request limit applies, because it decides how many changes share a b
 The part with many edits measures only memory, and therefore sends its requests and batches faster.
 """
 
-from __future__ import annotations
-
 import statistics
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -64,9 +62,9 @@ class Row:
     base: str = ""
 
 
-Results = Iterator[tuple[Row, float]]
-Installer = Callable[[Site], Release]
-Table = Mapping[Row, Mapping[str, float]]
+type Results = Iterator[tuple[Row, float]]
+type Installer = Callable[[Site], Release]
+type Table = Mapping[Row, Mapping[str, float]]
 
 
 def measure(

@@ -1,7 +1,5 @@
 """A control plane with Ingresses, a fake Route 53, and meters for the program that connects the two."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json
@@ -13,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from itertools import count
-from typing import Final
+from typing import Final, override
 
 from bench import usage
 from bench.cluster_process import BIN_DIR
@@ -87,6 +85,7 @@ class MeteredPlane(ControlPlane):
 
     _audit_offset = 0
 
+    @override
     def _api_args(self) -> Sequence[str]:
         return [*super()._api_args(), "--etcd-compaction-interval=0"]
 

@@ -1,7 +1,5 @@
 """Install dns-api from its chart, or external-dns, on a control plane. Each pod runs as a process."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -4,8 +4,6 @@ Each zone has a week's work: 20 record sets that were created together, and one 
 CPU time is that of the command and of `dns-api up`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """DNS messages of about 64 KB for example.com: an ordinary one, and the most expensive ones that are known."""
 
-from __future__ import annotations
-
 import itertools
 import struct
 from collections.abc import Callable, Iterator
@@ -12,7 +10,7 @@ import dns.rdatatype
 
 from lib.zonemodel.name import to_wire
 
-Records = Callable[[int], Iterator[bytes]]
+type Records = Callable[[int], Iterator[bytes]]
 """A function that takes the offset of the first record, and yields records."""
 
 APEX: Final = to_wire("example.com")

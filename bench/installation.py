@@ -1,7 +1,5 @@
 """A `dns-api up` that grows by signed zones, whose addresses feed one reverse zone."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

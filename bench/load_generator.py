@@ -1,7 +1,5 @@
 """Build and run the Rust load generator. dnsperf is too slow, at about 165,000 queries per second per core."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

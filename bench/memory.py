@@ -4,8 +4,6 @@ The zone keeps its size. Each round edits a few records at once, creates Ingress
 those of an earlier round. Caches and histories fill up at first, so the target is for the second half of the run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from typing import Any, Final

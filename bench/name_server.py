@@ -4,8 +4,6 @@ Each server listens on loopback with one UDP thread on one core. The peers are c
 dns-api: no NS records in positive answers, no rate limit for loopback clients and no query log.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Cost of encoding and decoding a maximum-size ownership snapshot, and the number of pages that a change rewrites."""
 
-from __future__ import annotations
-
 import base64
 import random
 import time

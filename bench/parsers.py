@@ -1,7 +1,5 @@
 """The CPU time of each network-facing DNS parser for its worst known message, relative to an ordinary message."""
 
-from __future__ import annotations
-
 import struct
 import time
 from collections.abc import Callable, Iterator

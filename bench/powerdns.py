@@ -1,7 +1,5 @@
 """Run PowerDNS with its HTTP API and an empty SQLite database."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import socket

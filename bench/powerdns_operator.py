@@ -8,8 +8,6 @@ is idle. Memory is the resident set size of the controller and the name server a
 The project does not build the operator. `--operator-dir` names a directory with its binary and CRDs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

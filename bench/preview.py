@@ -4,8 +4,6 @@ A zone has a view and a child, and a reverse zone has a PTR record for each addr
 new process, which measures its own prediction, including the imports and requests that the prediction needs.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

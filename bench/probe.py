@@ -1,7 +1,5 @@
 """Time to probe 500 record sets of an external zone on three name servers, within the per-server rate limit."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 import time
@@ -9,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 import dns.message
 import dns.rdatatype
@@ -49,6 +47,7 @@ class _RecordingRateLimiter(KeyedRateLimiter):
         super().__init__(RateLimitPolicy(QUERIES_PER_S))
         self._times = times
 
+    @override
     async def acquire(self, key: Hashable) -> None:
         await super().acquire(key)
         self._times[key].append(time.monotonic())

@@ -4,8 +4,6 @@ The columns give thousands of responses per CPU second of the server, on one cor
 PowerDNS has its packet cache. Where names repeat, each server has seen every query before the measurement.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace

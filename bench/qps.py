@@ -4,8 +4,6 @@ The kernel's UDP stack dominates the cost of the fastest servers; the UDP echo b
 time per response is also reported, because it is less sensitive to background load than throughput.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field

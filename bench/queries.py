@@ -1,7 +1,5 @@
 """Query traffic for the zone from `bench.dns_zone.write_zone`, and the expected responses."""
 
-from __future__ import annotations
-
 import random
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Benchmark results, and the README's chart."""
 
-from __future__ import annotations
-
 import os
 import platform
 import statistics

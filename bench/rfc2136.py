@@ -9,8 +9,6 @@ The last rows compare the CPU time of `dns-api up` for one update in a large zon
 statuses and the history that follow the response.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess

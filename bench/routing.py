@@ -1,7 +1,5 @@
 """Throughput of weighted answers, and the effect of health checks on the latency of edits."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import multiprocessing

@@ -5,8 +5,6 @@ contention between the threads instead. The target ratio of 1.11 corresponds to 
 dedicated cores.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

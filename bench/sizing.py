@@ -4,8 +4,6 @@ One zone is signed and has a fifth of the RecordSets. The admission webhooks are
 default memory limits. Growth is measured from an installation without zones, and includes the Zones themselves.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time

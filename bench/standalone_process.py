@@ -1,7 +1,5 @@
 """Run `dns-api up` as a subprocess for benchmarks."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

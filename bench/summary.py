@@ -10,8 +10,6 @@ and a sample of the responses is checked for the expected record types.
   The startup of dns-api takes about a second and varies by tenths of one, so shorter load times are rough.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -30,7 +28,7 @@ from bench.name_server import DNS_API, KNOT, NSD, NameServer, ServerProcess, run
 from bench.queries import CLIENT_SUBNET, COOKIE, PROXY_HEADER, UNKNOWN_OPTION, Traffic
 from bench.report import Measurement, median, quarter_below, repeated
 
-ZoneWriter = Callable[[Path], None]
+type ZoneWriter = Callable[[Path], None]
 NORMAL: Final = Traffic(("address",) * 4 + ("nxdomain",))
 _NSEC: Final = partial(write_signed, write=write_zone)
 _NSEC3: Final = partial(write_signed, write=write_zone, nsec3=True)

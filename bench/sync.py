@@ -4,8 +4,6 @@ Both tools read the same octoDNS files. octoDNS compares them with a directory o
 target, because it needs no network.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

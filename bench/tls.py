@@ -3,8 +3,6 @@
 The packaged versions of Knot and PowerDNS do not support DNS over TLS.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -20,7 +18,7 @@ from tools.ports import free_port
 
 ROUNDS: Final = 3
 
-TlsFiles = tuple[Path, Path]
+type TlsFiles = tuple[Path, Path]
 """Certificate and key."""
 
 

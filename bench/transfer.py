@@ -1,7 +1,5 @@
 """Time for a full zone transfer (AXFR) of 100,000 records to a client that only counts them."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections import defaultdict

@@ -5,8 +5,6 @@ of 1,000,000 records that was loaded from a zone file. One client polls for the 
 the other core counts lost responses.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """The CPU time, memory and metrics of a running process."""
 
-from __future__ import annotations
-
 import time
 import urllib.request
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """This checkout and the release that its speed is compared with."""
 
-from __future__ import annotations
-
 import compileall
 import tempfile
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Create the Zones and RecordSets for controller benchmarks and wait until they are Programmed."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence
@@ -19,7 +17,7 @@ from lib.zonemodel.hosted_zone import GROUP as HOSTED
 NAMESPACE: Final = "default"
 PROVIDER: Final = {"name": HOSTED, "version": "v1alpha1"}
 
-Predicate = Callable[[dict[str, Any]], bool]
+type Predicate = Callable[[dict[str, Any]], bool]
 
 
 def zone_class() -> dict[str, Any]:

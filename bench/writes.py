@@ -4,8 +4,6 @@ Both versions run in the same way on the same inputs. They take turns at each st
 speed affects both. A figure adds up the command and `dns-api up`, from the start of the work until `up` is idle again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

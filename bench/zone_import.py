@@ -1,7 +1,5 @@
 """Run and time `dns-api zone import --apply`."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 

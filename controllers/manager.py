@@ -3,8 +3,6 @@
 Every replica serves admission once its caches have synced. Only the leader runs controllers.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, closing, nullcontext

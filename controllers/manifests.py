@@ -3,8 +3,6 @@
 Usage: `python -m controllers.manifests DIR`
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path

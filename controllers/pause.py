@@ -1,7 +1,5 @@
 """The manager's log entry and metric for a restore that keeps the controllers paused."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

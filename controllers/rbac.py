@@ -3,8 +3,6 @@
 The chart's roles are generated from this module, and `dns-api doctor` checks a cluster against it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The built-in providers, in the order used by flags and manifests. Register new providers here."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.providers.cloudflare.registration import CLOUDFLARE

@@ -1,7 +1,5 @@
 """The launcher of the `dns-api` command, which also runs as `python -m dns_api`."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

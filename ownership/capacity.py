@@ -4,8 +4,6 @@ A tenant may grow until it holds `GROWTH_FACTOR` times the room that is left. Al
 snapshot. The next gets eight ninths of the rest, and so on, so the largest is refused first and a small one finds room.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter, defaultdict

@@ -4,8 +4,6 @@ A marker is a `heritage=dnsweaver,...` string that assigns one record to one own
 its DNS name. Markers written by other programs are preserved verbatim.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

@@ -1,7 +1,5 @@
 """Exceptions raised while reading or changing record ownership."""
 
-from __future__ import annotations
-
 
 class OwnershipError(Exception):
     """The base class for ownership errors. Messages are suitable for users."""

@@ -4,8 +4,6 @@ An entry is a TXT value `heritage=external-dns,external-dns/owner=…,external-d
 type (`a-www` for the A records of `www`); the legacy format uses the record's own name. Encrypted entries are not recognized.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -26,7 +24,7 @@ _SAMPLE_SIZE: Final = 20
 _MAX_SETTINGS: Final = 8
 """The number of affixes that are tried on each entry. An affix that has been dropped is inferred again if needed."""
 
-_SetName = tuple[str, str]
+type _SetName = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,8 +4,6 @@ The new form is verified before the old one is deleted, so an interruption never
 markers and those of other owners are left unchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -21,7 +19,7 @@ from ownership.state import ZoneState, read_state
 MAX_ATTEMPTS: Final = 4
 """Maximum attempts to write a marker when concurrent changes cause conflicts."""
 
-ProgressCallback = Callable[[str, int, int], None]
+type ProgressCallback = Callable[[str, int, int], None]
 """A callback that receives (label, completed count, total count)."""
 
 

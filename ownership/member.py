@@ -1,7 +1,5 @@
 """Members: the individual records of a record set, identified by type and data but not TTL."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator

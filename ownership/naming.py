@@ -1,7 +1,5 @@
 """DNS names of ownership manifests, pages and markers."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection
 from enum import Enum

@@ -14,8 +14,6 @@ dnsweaver owns single values, and adds them to record sets that exist. So one re
 this owner lists beside values that only another owner lists. A deletion removes the former and leaves the latter.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass
@@ -26,9 +24,9 @@ from ownership.member import Member
 from ownership.naming import OwnerID, quote
 from ownership.view import RecordKey, ZoneOwnership
 
-Members = Set[Member | None]
+type Members = Set[Member | None]
 """Observed records in canonical form. None represents a record that no ownership entry describes."""
-Units = Mapping[str, Members]
+type Units = Mapping[str, Members]
 """The members of each unit that the provider can delete, by its ID: a Cloudflare record or a whole Route 53 record set."""
 _RELEASED: Final = "released"
 

@@ -5,10 +5,9 @@ idempotent. A backend that can do all of that in one atomic request does so, and
 Pages that no manifest lists are never deleted, because another writer may be about to commit them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import batched
 from typing import Final
 
 from lib.zonemodel.name import Fqdn
@@ -102,7 +101,7 @@ MAX_ATTEMPTS: Final = 8
 PAGES_PER_REQUEST: Final = 8
 """So many pages of the largest size fit the 32,000 characters of a Route 53 batch."""
 
-EntryUpdate = Callable[[tuple[Entry, ...]], Iterable[Entry]]
+type EntryUpdate = Callable[[tuple[Entry, ...]], Iterable[Entry]]
 """A function that computes the desired entries from the current ones."""
 
 
@@ -311,8 +310,8 @@ class Publisher:
             if text.value not in old:
                 edits.append(TxtEdit(text.name, old, old | {text.value}))
         try:
-            for first in range(0, len(edits), PAGES_PER_REQUEST):
-                if not await self._backend.edit_txts(edits[first : first + PAGES_PER_REQUEST]):
+            for batch in batched(edits, PAGES_PER_REQUEST, strict=False):
+                if not await self._backend.edit_txts(batch):
                     return False
         except ConflictError, OutcomeUnknownError:
             return False

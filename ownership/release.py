@@ -3,8 +3,6 @@
 A transfer adds entries to the new owner before removing them from the old one, so no record is ever unowned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

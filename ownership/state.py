@@ -3,15 +3,13 @@
 Invalid or conflicting data is reported as an ambiguity, never as an absence of ownership.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from itertools import pairwise
-from typing import Final
+from typing import Final, override
 
 from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend, StateLookup, TxtRecord
@@ -134,6 +132,7 @@ class Ambiguity:
             return True
         return self.owner == owner if self.owner is not None else not self.name_hash
 
+    @override
     def __str__(self) -> str:
         owner_label = "unknown owner" if self.owner is None else f"owner {quote(self.owner)}"
         return f"{self.reason}: {owner_label}: {self.detail}"
@@ -152,7 +151,7 @@ class OwnerState:
     is_damaged: bool = False
 
 
-Snapshots = Mapping[tuple[OwnerID, Layout], OwnerState]
+type Snapshots = Mapping[tuple[OwnerID, Layout], OwnerState]
 
 
 @dataclass(frozen=True, slots=True)

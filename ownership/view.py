@@ -1,7 +1,5 @@
 """An index of a zone's ownership entries by name and type, from the perspective of one owner."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -16,7 +14,7 @@ from ownership.member import MemberType
 from ownership.naming import MARKER_LABEL, OwnerID, is_marker_name, marker_name, page_name, quote, state_hash
 from ownership.state import Chain, ZoneState, group_manifests, read_state, select_chain
 
-RecordKey = tuple[Fqdn, MemberType]
+type RecordKey = tuple[Fqdn, MemberType]
 """The name and type of a record set. For an alias, that is the type that it answers with."""
 
 

@@ -1,7 +1,5 @@
 """Startup and shutdown of a name server's listeners, zone sources and transfers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence, Set
 from contextlib import AsyncExitStack, asynccontextmanager

@@ -1,7 +1,5 @@
 """Name server configuration and its defaults."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path

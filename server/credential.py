@@ -3,8 +3,6 @@
 `dns-api name-server add` issues it as a *join code*. The embedded API server keeps only a digest of its token.
 """
 
-from __future__ import annotations
-
 import hashlib
 import ssl
 from base64 import b64encode, urlsafe_b64decode, urlsafe_b64encode

@@ -1,7 +1,5 @@
 """Setup, periodic maintenance and shutdown of the DNS listeners."""
 
-from __future__ import annotations
-
 import asyncio
 from importlib.metadata import PackageNotFoundError, version
 from typing import Final

@@ -3,12 +3,10 @@
 Metrics are built from integer counters at scrape time, which keeps Prometheus off the query path.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence, Set
-from typing import Final, Protocol
+from typing import Final, Protocol, override
 
 import dns.rcode
 from aiohttp import web
@@ -104,6 +102,7 @@ class ServerCollector(Collector):
         self._server = server
         self._zones = ZoneSeries()
 
+    @override
     def collect(self) -> Iterator[Metric]:
         yield from self._response_metrics()
         yield from self._question_metrics()

@@ -4,8 +4,6 @@ A server cannot tell by itself whether it alone is cut off, or whether the API s
 peers, and gives way only while one of them is ready and in contact. Every failure to ask leaves the server ready.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import socket

@@ -1,7 +1,5 @@
 """The name server process. SIGHUP reloads its files; SIGTERM and SIGINT shut it down gracefully."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

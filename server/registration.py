@@ -1,7 +1,5 @@
 """EndpointSlices for name servers that run outside Kubernetes. The manager and `verify` find servers through them."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

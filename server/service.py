@@ -1,7 +1,5 @@
 """The Service in which name servers register if they run outside Kubernetes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 NAMESPACE: Final = "dns-api-system"

@@ -1,7 +1,5 @@
 """Locked cache directories. Everything here blocks, so call it from a thread."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Settings for the whole test suite: the Hypothesis profile, temporary files, workers, the event loop and logging."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import multiprocessing.forkserver

@@ -1,7 +1,5 @@
 """A measure of work that does not depend on the speed or the load of the machine."""
 
-from __future__ import annotations
-
 import cProfile
 
 

@@ -1,7 +1,5 @@
 """A pytest plugin that ends a run with the modules that used the most CPU time."""
 
-from __future__ import annotations
-
 import multiprocessing.forkserver
 import os
 from collections import defaultdict

@@ -4,8 +4,6 @@ CI runs every scenario with the reduced value and fixed seeds. `make test-endura
 full value and a random seed. DNS_API_SEED is `random`, or the number that an earlier run printed.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 

@@ -1,7 +1,5 @@
 """Choose the simulated world in which a test runs, so that its result does not depend on other tests."""
 
-from __future__ import annotations
-
 import inspect
 import os
 from collections.abc import Iterator

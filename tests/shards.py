@@ -3,8 +3,6 @@
 A shard is chosen by a hash, so adding or removing a test moves no other, and no list of durations can go stale.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import re

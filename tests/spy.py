@@ -1,7 +1,5 @@
 """Count the calls of a function, to check that a fast path avoids it."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 from unittest.mock import Mock, patch
 

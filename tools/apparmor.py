@@ -5,8 +5,6 @@ directories. Tests and benchmarks keep their files in temporary directories, so 
 that enforces profiles, as Ubuntu does. A profile applies to a path, and does not confine a copy of the program.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

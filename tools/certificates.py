@@ -1,7 +1,5 @@
 """An in-memory certificate authority for test servers."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 import ssl

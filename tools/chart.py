@@ -1,7 +1,5 @@
 """Render the Helm chart with `helm template`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

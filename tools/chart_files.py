@@ -1,7 +1,5 @@
 """Generate the chart's CRDs, RBAC rules, Providers, capabilities and webhook entries from the Python types."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Derive what the chart needs to know about each provider from the provider's registration."""
 
-from __future__ import annotations
-
 from textwrap import indent
 from typing import Any, Final
 

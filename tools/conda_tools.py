@@ -5,8 +5,6 @@ benchmarks look for them. To use other builds, set `DNS_API_TOOLS` to a director
 pinned binary of the same name. `DNS_API_CONDA_CHANNEL` can give the URL of a mirror.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

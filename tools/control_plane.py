@@ -4,8 +4,6 @@ Unlike the embedded API server, this has RBAC, API aggregation and audit logging
 run and tests must publish Service endpoints themselves. `tools.node` adds what pods need.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -4,8 +4,6 @@ Each page is written by hand, except between `<!-- generate: NAME -->` and `<!--
 those parts from the CRDs, `reference_examples.yaml`, the commands' help and the comments in `helm/values.yaml`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ Imports take two thirds of the start-up time. Forked processes share a hash seed
 `subprocess` for tests that depend on either, or on which modules are loaded.
 """
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import os

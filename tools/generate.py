@@ -1,7 +1,5 @@
 """Generate the chart's derived files, the kustomizations, JSON Schemas and docs: `python -m tools.generate`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Render `controllers/api/identities.py` from the provider registrations."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 
@@ -13,7 +11,6 @@ HEADER = '''"""The providers' identity kinds and ZoneClass parameters. Generated
 The CLI reads these lists because importing the registrations needs the manager's optional dependencies.
 """
 
-from __future__ import annotations
 
 from typing import Final
 

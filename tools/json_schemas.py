@@ -3,8 +3,6 @@
 They include the value constraints that the CRDs leave to admission, and the payloads of the built-in providers.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any, Final
@@ -17,7 +15,7 @@ from controllers.registry import REGISTRATIONS
 from lib.zonemodel.name import NAME_PATTERN, OWNER_PATTERN
 from lib.zonemodel.records import MODELS
 
-Schema = dict[str, Any]
+type Schema = dict[str, Any]
 
 _NAME: Final = {"pattern": f"^{NAME_PATTERN}$", "maxLength": 253}
 _CONSTRAINTS: Final[dict[str, dict[str, Schema]]] = {

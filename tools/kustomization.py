@@ -1,7 +1,5 @@
 """Generate kustomizations from the chart: a default base, and a component for each optional provider."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from difflib import SequenceMatcher
@@ -22,7 +20,7 @@ _HEAD: Final = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustom
 _COMPONENT: Final = {"apiVersion": "kustomize.config.k8s.io/v1alpha1", "kind": "Component"}
 _NAMESPACE: Final = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
 
-ObjectId = tuple[str, str, str]
+type ObjectId = tuple[str, str, str]
 
 
 def kustomize_files() -> Iterator[tuple[str, str]]:

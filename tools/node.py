@@ -4,8 +4,6 @@ Prints a line when the cluster is ready, and runs until it is killed. Call `inst
 has no network access. `tools/second_node.py` adds another node.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -18,7 +16,7 @@ import urllib.error
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, override
 
 import dns.message
 import dns.rcode
@@ -125,11 +123,13 @@ class NodeControlPlane(ControlPlane):
 
     serving_names = (HOST, ADDRESS, API_SERVICE_ADDRESS)
 
+    @override
     def _controller_args(self) -> Sequence[str]:
         authority = self.folder / "ca.crt"
         authority.write_bytes(self.ca_pem)
         return [f"--root-ca-file={authority}", f"--service-account-private-key-file={self.folder}/service-account.key"]
 
+    @override
     def _network_args(self) -> Sequence[str]:
         return [f"--advertise-address={ADDRESS}", "--kubelet-preferred-address-types=InternalIP"]
 

@@ -3,8 +3,6 @@
 The simulator replaces `time` here, so a simulated test waits in virtual time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import ssl

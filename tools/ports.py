@@ -1,7 +1,5 @@
 """Choose ports for processes that tests and benchmarks start."""
 
-from __future__ import annotations
-
 import atexit
 import secrets
 import socket

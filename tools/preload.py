@@ -1,7 +1,5 @@
 """Imported by the fork server of tools/fork.py, so that its children inherit warm caches."""
 
-from __future__ import annotations
-
 from controllers.manifests import manifests
 from dns_api.standalone.fields.merge_schema import derive_merge_schema
 from dns_api.standalone.schema.structural import StructuralSchema

@@ -1,7 +1,5 @@
 """Start, stop and restart subprocesses."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

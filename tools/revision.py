@@ -1,7 +1,5 @@
 """An earlier revision of the project, unpacked from the Git history, for the upgrade tests and the benchmarks."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Generate docs/runbooks.md from the condition reason tables, runbooks.yaml and the chart's alerts."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
@@ -51,7 +49,7 @@ If its UDP and TCP ports differ, [repair the node port](guides/upgrade.md#change
 dns-api does not delete published records while it cannot determine their state.
 """
 
-Table = Mapping[tuple[Any, Any], Iterable[Any]]
+type Table = Mapping[tuple[Any, Any], Iterable[Any]]
 
 
 def conditions_by_reason() -> dict[str, list[str]]:

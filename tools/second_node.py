@@ -1,7 +1,5 @@
 """A second node for the cluster of `tools/node.py`: a sandbox inside the first one, joined to it by one link."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

@@ -5,12 +5,10 @@ object later, so its value names the write that it is about. For example, `dns-a
 generation 4 belongs to the action 3f9c01d2a47b of `dns-api record`, whose author gave the message "OPS-12".
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import DESCRIPTION, DISMISS_ANNOTATION, FALLBACK_ANNOTATION, GROUP
 from controllers.api.reverse import PTR_ANNOTATION
@@ -38,6 +36,7 @@ class Stamp:
     write: str
     message: str | None = None
 
+    @override
     def __str__(self) -> str:
         return f"{self.client}/{self.action}/{self.write}" + (f" {self.message}" if self.message else "")
 

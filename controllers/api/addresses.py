@@ -1,7 +1,5 @@
 """Find the IP addresses and host names that a RecordSet can disclose in an answer."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Users do not write generated RecordSets, so the Zone's owner opts in for the whole zone with `ADOPTION_ANNOTATION`.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION

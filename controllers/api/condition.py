@@ -3,8 +3,6 @@
 The admission webhook validates status writes against the reason tables in this module.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """CustomResourceDefinitions generated from the pydantic types."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

@@ -4,8 +4,6 @@ The delegation controller stores a finalizer and two annotations on the child Zo
 zone's DS records, DNSSEC keys and glue in `status.provider.data`.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from typing import Annotated, Any, Final

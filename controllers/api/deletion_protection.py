@@ -3,8 +3,6 @@
 The core controller applies this rule to every writer. Commands apply it before they write, in order to ask first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final

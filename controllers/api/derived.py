@@ -13,8 +13,6 @@ A tenant can put any label on the RecordSets in its own namespace. Use the funct
 the labels directly, because the functions also check where a RecordSet is stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final

@@ -3,8 +3,6 @@
 EndpointRecordSetConversion is a create-only API, like TokenReview: its objects are never stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -398,7 +396,7 @@ def are_too_large(records: Iterable[EndpointRecords]) -> bool:
     return is_too_large([text for each in records for text in each.rdata])
 
 
-ParentKey = tuple[str | None, str | None]
+type ParentKey = tuple[str | None, str | None]
 """The Gateway and the ListenerSet that a route is attached to. The pair identifies one of the route's origins."""
 
 
@@ -731,9 +729,9 @@ class EmptyCapabilityStatus(Model):
     """A placeholder: EndpointProviderCapability has no status."""
 
 
-EndpointRecordSet = ApiObject[EndpointRecordSetSpec, EndpointRecordSetStatus]
+type EndpointRecordSet = ApiObject[EndpointRecordSetSpec, EndpointRecordSetStatus]
 parse_endpoint_record_set = make_parser(EndpointRecordSetSpec, EndpointRecordSetStatus)
-EndpointProviderCapability = ApiObject[EndpointProviderCapabilitySpec, EmptyCapabilityStatus]
+type EndpointProviderCapability = ApiObject[EndpointProviderCapabilitySpec, EmptyCapabilityStatus]
 parse_endpoint_provider_capability = make_parser(EndpointProviderCapabilitySpec, EmptyCapabilityStatus)
 
 
@@ -824,7 +822,7 @@ class Unconvertible:
     message: str
 
 
-ConvertFunc = Callable[[ConversionInput], tuple[Fragment, ...] | Unconvertible]
+type ConvertFunc = Callable[[ConversionInput], tuple[Fragment, ...] | Unconvertible]
 """A provider's conversion function. It must be pure and fast, because it runs on the event loop."""
 
 

@@ -1,7 +1,5 @@
 """Resource references, labels and annotation keys of the `endpoint.dns.appthrust.io` group."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

@@ -6,8 +6,6 @@ the answer that `blog` requests, so the hostname is reported as live for `blog` 
 gets the hostname before any namespace that requests another address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 
@@ -16,8 +14,8 @@ from controllers.api.routing import ROUTING
 from controllers.api.zone_unit import UnitRecordSet
 from lib.zonemodel.records import encode_bodies, present_body_fields
 
-Records = RecordSetSpec | UnitRecordSet
-Options = Mapping[str, Any] | None
+type Records = RecordSetSpec | UnitRecordSet
+type Options = Mapping[str, Any] | None
 
 
 def is_answered_by(request: Records, published: Records) -> bool:

@@ -4,8 +4,6 @@ Suppose that an internal zone has `nas A 10.0.0.5`. Everyone learns the name if 
 address too if the zone moves to a cloud. Commands, admission and doctor all ask this module. It does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 

@@ -6,8 +6,6 @@ The group answers for both zones at every address, so a client on the Internet c
 Commands, admission and doctor all ask this module. It does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

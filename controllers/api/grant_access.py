@@ -1,10 +1,8 @@
 """Who may publish what in a Zone, in words, for `zone show`, the plans and the web console."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.grant_names import Names, parse_pattern
 from controllers.api.group import NAMESPACES
@@ -90,6 +88,7 @@ class Access:
     names: Sequence[Names]
     types: Sequence[str]
 
+    @override
     def __str__(self) -> str:
         return f"{self.who}: {self.what}"
 

@@ -1,7 +1,5 @@
 """The messages about a missing grant, and the command that they recommend."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

@@ -4,12 +4,10 @@
 `*` is every name below the apex, and `@` is the apex. A pattern that means anything else stays a pattern.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Final
+from typing import Final, override
 
 from controllers.api.grants import matches_name
 from controllers.api.zone import ANY_NAME, HOSTNAMES, NamePattern, RecordGrant
@@ -44,6 +42,7 @@ class Names:
             return cls(name.removeprefix("*").removeprefix(".") or APEX, Extent.BELOW)
         return cls(name)
 
+    @override
     def __str__(self) -> str:
         if self.extent is Extent.BELOW:
             return "*" if self.text == APEX else f"*.{self.text}"

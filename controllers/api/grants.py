@@ -3,15 +3,13 @@
 The core controller and the controllers that write derived records share this code, so that they reach the same result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 
 from controllers.api.pattern import Pattern, PatternError
 from controllers.api.zone import RecordGrant, Zone
 
-GrantLimits = Mapping[int, int | None]
+type GrantLimits = Mapping[int, int | None]
 """Maps the index of a grant in `spec.allowedRecordSets` to the grant's `maxRecordSets`. None means unlimited."""
 
 

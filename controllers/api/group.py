@@ -1,7 +1,5 @@
 """Resource references, annotation keys and finalizers of the core API group."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

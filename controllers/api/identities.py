@@ -3,8 +3,6 @@
 The CLI reads these lists because importing the registrations needs the manager's optional dependencies.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from lib.kube.objects import ResourceRef

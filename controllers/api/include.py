@@ -7,8 +7,6 @@ Suppose that an internal view of example.com includes the public Zone, which has
 view declares its own A record at `www`, neither public record set is copied.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.group import GROUP

@@ -3,8 +3,6 @@
 Pass the JSON from the API server. The objects in the manager's caches lack the annotations of other tools.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Immutable API objects, object references and label selectors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

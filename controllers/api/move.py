@@ -1,7 +1,5 @@
 """The types of `Zone.spec.moves` and `Zone.status.move`, which move a zone to another ZoneClass. See ADR 0023."""
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import Annotated, Any, Final

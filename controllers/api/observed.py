@@ -1,7 +1,5 @@
 """What a provider has seen of a RecordSet's records that the RecordSet's spec does not say."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 

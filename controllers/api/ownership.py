@@ -1,7 +1,5 @@
 """What a provider reports about ownership tracking in a zone. See docs/reference/ownership.md."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,14 +1,12 @@
 """Minimal JSON Patches (RFC 6902) between two versions of a model."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 from lib.base.model import Model
 from lib.kube.objects import ObjectMeta
 
-PatchOperation = dict[str, Any]
+type PatchOperation = dict[str, Any]
 
 
 def resource_version_precondition(resource_version: str) -> PatchOperation:

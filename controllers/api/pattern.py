@@ -1,7 +1,5 @@
 """User-supplied regular expressions, evaluated with RE2 in linear time and bounded memory."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import re2

@@ -5,10 +5,8 @@ before its first write, the restore extends the Lease indefinitely, because the 
 backup. `dns_api/operations/backup/pause.py` writes these states. The manager, doctor, the lists and the console report them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import GROUP, RESTORE_HOLDER
 from lib.kube.objects import ReadOnlyManifest
@@ -39,6 +37,7 @@ class LastingPause:
             f"unless the restore is still running, {finish}; to resume with what it has written so far, run `{resume}`"
         )
 
+    @override
     def __str__(self) -> str:
         return f"{self.problem}; {self.fix}"
 

@@ -1,7 +1,5 @@
 """The Provider kind, a static description of a DNS provider's schemas and validation rules."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 from pydantic import Field
@@ -318,7 +316,7 @@ class EmptyProviderStatus(Model):
     """A placeholder: Provider has no status."""
 
 
-Provider = ApiObject[ProviderSpec, EmptyProviderStatus]
+type Provider = ApiObject[ProviderSpec, EmptyProviderStatus]
 parse_provider = make_parser(ProviderSpec, EmptyProviderStatus)
 
 

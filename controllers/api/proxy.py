@@ -4,8 +4,6 @@ If a RecordSet does not set `options.proxied`, `controllers/providers/cloudflare
 `ProxyDecision` in the status. So call `is_proxied` instead of reading that option.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final, assert_never

@@ -1,11 +1,9 @@
 """The RecordSet kind, which declares the records of one name and type in a zone."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
@@ -90,6 +88,7 @@ class _IncompleteSpec(RecordSetSpec):
     _invalid_fields: tuple[InvalidField, ...] = PrivateAttr(default=())
 
     @property
+    @override
     def invalid_fields(self) -> tuple[InvalidField, ...]:
         return self._invalid_fields
 

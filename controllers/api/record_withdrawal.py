@@ -5,8 +5,6 @@ An old result therefore cannot be mistaken for the result of a re-created object
 add reasons to the tables in this module.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from ipaddress import IPv4Address, ip_address
 from typing import Annotated, Any, Final
@@ -77,7 +75,7 @@ class RecordWithdrawalWaiverStatus(Model):
     conditions: Conditions = ()
 
 
-RecordWithdrawalWaiver = ApiObject[RecordWithdrawalWaiverSpec, RecordWithdrawalWaiverStatus]
+type RecordWithdrawalWaiver = ApiObject[RecordWithdrawalWaiverSpec, RecordWithdrawalWaiverStatus]
 parse_record_withdrawal_waiver = make_parser(RecordWithdrawalWaiverSpec, RecordWithdrawalWaiverStatus)
 
 

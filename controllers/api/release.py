@@ -5,8 +5,6 @@ A command first sets the annotation to `trial_value`, to learn whether the manag
 ignores that value, so a command that is killed while it waits for the answer does not change what a later deletion does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Annotated, Any, Final

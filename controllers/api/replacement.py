@@ -5,8 +5,6 @@ record were deleted and the CNAME then failed, `www` would stop resolving. A Pro
 `zoneUnit.atomicReplacement` therefore receives both items at once, and applies both changes or neither.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Container, Iterable
 from dataclasses import dataclass
 from itertools import product

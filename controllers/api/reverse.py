@@ -1,7 +1,5 @@
 """The annotation that controls whether automatic PTR records point to the name of an A or AAAA RecordSet."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -7,13 +7,11 @@ A *primary* is an address or CNAME target that is served while it is healthy. A 
 primaries are unhealthy. A *member* is one of the alternative answers of a routing policy, such as one weighted answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from ipaddress import IPv4Address, IPv6Address
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 from pydantic import ConfigDict, Field, ValidationError
 
@@ -133,6 +131,7 @@ class HealthCheck(StrictModel):
         int, Field(ge=1, le=10, description="Consecutive successes after which an unhealthy value is healthy again.")
     ] = 3
 
+    @override
     def __str__(self) -> str:
         return f"{self.protocol.lower()}://{self.host or ''}{f':{self.port}' if self.port else ''}{self.path or ''}"
 

@@ -1,7 +1,5 @@
 """Conversion of pydantic models to the structural OpenAPI schemas that CRDs require."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from functools import cache

@@ -3,8 +3,6 @@
 Each server group has its own name servers, so a domain can have one Zone in each group.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -9,8 +9,6 @@ the Zone's `status.sourceHistory` stores those settings. If the stored settings 
 the Zone is the cause. See ADR 0031.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """The features that an operator can turn off, and the Helm value or `dns-api up` option that turns each on."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

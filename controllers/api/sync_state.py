@@ -5,12 +5,10 @@ the directory at the last run. The RecordSet carries that digest in its annotati
 values. A deleted RecordSet has no annotation left, so the SyncState has the digest too. No controller reads either.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Annotated, Final
+from typing import Annotated, Final, override
 
 from pydantic import Field
 
@@ -64,6 +62,7 @@ class SyncMark:
     declared: str
     written: str
 
+    @override
     def __str__(self) -> str:
         return f"{self.directory} {self.state_id} {self.declared} {self.written}"
 

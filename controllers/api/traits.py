@@ -4,8 +4,6 @@ Call `traits_of(name)` instead of comparing a provider's name. A new provider th
 caller changes. CLI commands import this module, so it must import neither a provider nor a provider's SDK.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto

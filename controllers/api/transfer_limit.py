@@ -6,8 +6,6 @@ Administrator Reference Manual, `max-records-per-type`). One record that BIND ca
 the records of all other tenants.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final, NamedTuple

@@ -4,8 +4,6 @@ That is needed when a view includes a Zone of another provider, and when a zone 
 becomes a hosted alias with the same `dnsName`. It cannot be translated for Cloudflare, which has no aliases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

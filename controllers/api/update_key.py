@@ -1,7 +1,5 @@
 """The UpdateKey kind, which authorizes dynamic updates (RFC 2136), and the metadata of the resulting RecordSets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Annotated, Any, Final, Literal

@@ -11,8 +11,6 @@ public before the private view existed. An earlier selector is not suggested eit
 back for listing an internal class.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 

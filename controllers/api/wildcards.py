@@ -8,8 +8,6 @@ or the hostname of a source. So the empty names above such a record get *stand-i
 `controllers/apps/include/wildcard.py` plans them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass

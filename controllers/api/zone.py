@@ -1,13 +1,11 @@
 """The Zone kind, which declares a DNS zone."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace
 from enum import StrEnum
 from functools import cached_property
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 from pydantic import ConfigDict, Field, PrivateAttr
 
@@ -443,6 +441,7 @@ class _PlacedSpec(ZoneSpec):
     _declared: ZoneSpec = PrivateAttr()
 
     @property
+    @override
     def declared(self) -> ZoneSpec:
         return self._declared
 

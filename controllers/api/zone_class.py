@@ -1,7 +1,5 @@
 """The ZoneClass kind, which configures a provider and controls which namespaces may use it."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Any, Final
 

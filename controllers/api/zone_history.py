@@ -4,8 +4,6 @@ The ZoneHistory with the Zone's name stores the latest revisions. When its log o
 revisions move to a second ZoneHistory, the *archive*. An ordinary edit therefore rewrites only a few kilobytes.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib
@@ -338,7 +336,7 @@ class _Candidate:
     usage: float
 
 
-_Measure = Callable[[Sequence[_Entry]], Sequence[float]]
+type _Measure = Callable[[Sequence[_Entry]], Sequence[float]]
 """Returns how much of a limit each of a namespace's entries uses."""
 
 

@@ -1,7 +1,5 @@
 """A zone's settings as its history keeps them: the spec of the Zone and of its ZoneClass, field by field."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator, Mapping
@@ -19,7 +17,7 @@ _REQUESTS: Final = {"secondary": {"refresh", "retransfer"}}
 _SECRET: Final = re.compile(rb'(?:secret|password|token|credentials?|apikey)":|://[^/"]*@', re.IGNORECASE)
 """The built-in providers only refer to Secrets, but the parameters of another provider can contain anything."""
 
-Settings = Mapping[str, Any]
+type Settings = Mapping[str, Any]
 """Values by their kind and path, which is a field of the spec, or a parameter as in `ZoneClass.parameters.soa`."""
 
 

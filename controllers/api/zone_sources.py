@@ -1,7 +1,5 @@
 """The part of a Zone's spec that selects the Services, Ingresses and routes whose hostnames it publishes."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from contextlib import suppress

@@ -27,8 +27,6 @@ This module does no I/O. Callers look the Zones up themselves, because the core 
 command reads only the objects that its user may read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto

@@ -4,8 +4,6 @@ The core controller writes the spec and the provider's controller writes the sta
 `zoneUnit.parts`, a large zone is split into numbered parts. docs/reference/provider-contract.md describes the wire format.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

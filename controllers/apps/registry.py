@@ -1,7 +1,5 @@
 """Registration and configuration of the endpoint controller and its sources."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace

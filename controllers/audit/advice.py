@@ -1,7 +1,5 @@
 """The order and wording of the advice that both the audit and a trace give."""
 
-from __future__ import annotations
-
 
 def advise_missing_target(correction: tuple[str, str] | None, creation: str, removal: str) -> str:
     """Return the two best ways to repair a record whose target is missing. Deleting it never comes first.

@@ -3,8 +3,6 @@
 It remembers which names each check has read. An edit therefore repeats only the checks that depend on it.
 """
 
-from __future__ import annotations
-
 import sys
 from bisect import bisect_left, insort
 from collections import Counter, OrderedDict

@@ -1,11 +1,9 @@
 """The audit of all zones: what each record set may know about the others, and how its owner can repair it. No I/O."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from controllers.audit.advice import advise_ending_chain, advise_missing_target
 from lib.kube.objects import ObjectKey
@@ -100,6 +98,7 @@ class AuditFinding:
     def is_dismissed(self) -> bool:
         return self.problem.cause in self.record.dismissed
 
+    @override
     def __str__(self) -> str:
         return f"{self.record.name} {self.record.type}: {self.problem.message}; {self.problem.fix}"
 
@@ -111,7 +110,7 @@ class Lookup(NamedTuple):
     type: str
 
 
-Answers = Callable[[str, Lookup], ChainEnd | None]
+type Answers = Callable[[str, Lookup], ChainEnd | None]
 """A function that returns the answer to a namespace's lookup, or None if it is unknown."""
 
 
@@ -298,6 +297,7 @@ class _TenantScope(Scope):
                 return public[0] if len(public) == 1 else None
         return None
 
+    @override
     def find_zone(self, name: str) -> ZoneContent | None:
         self._visits += 1 + name.count(".") // _LABELS_PER_VISIT
         if self._visits > MAX_NAMES_PER_RECORD:
@@ -315,6 +315,7 @@ class _TenantScope(Scope):
         self._result.names.add(content.wildcard_for(name) or name)
         return content
 
+    @override
     def ask_resolver(self, name: str, record_type: str) -> ChainEnd | None:
         answer = self._find_outside(name, record_type)
         if answer is None:
@@ -357,6 +358,7 @@ class _TenantScope(Scope):
         missing = AuditedRecord(dead_end.name, "A", owner=ObjectKey(namespace, ""))
         return f"create it with `{format_command('add', zone.key, missing, 'ADDRESS')}`"
 
+    @override
     def find_child(self, name: str, servers: Collection[str], *, with_keys: bool) -> ChildZone | None:
         # Name servers identify a zone at another provider. They do not identify a view, because views often share them.
         zones = self._zones_in_view(name)
@@ -383,6 +385,7 @@ class _TenantScope(Scope):
         others = (each for each in zones if not (each.is_hosted and self._home.is_hosted) and each.uses_resolver)
         return _served_by(others, servers)
 
+    @override
     def lacks_zone(self, name: str, servers: Collection[str]) -> bool:
         serving = _served_by(self._zones_in_view(name), servers) or self._zones_at_other_providers(name, servers)
         if serving and all(each.is_deleted for each in serving):

@@ -1,7 +1,5 @@
 """Conversion of Zones and RecordSets to the audit's input, and the check of one RecordSet on its own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

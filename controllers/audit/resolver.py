@@ -1,7 +1,5 @@
 """Lookups of names outside the known zones, through the one resolver that the operator has enabled."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from contextlib import suppress

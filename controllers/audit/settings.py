@@ -4,8 +4,6 @@ Suppose that an edit allows zone transfers from 0.0.0.0/0. Admission returns the
 put the same text in their plan, and doctor repeats it for as long as the setting lasts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_network
@@ -18,7 +16,7 @@ from controllers.api.zone import GrantFrom, GrantNamespaces, Zone
 from controllers.api.zone_tree import are_private_servers, declared_reach, parse_name_servers
 from lib.base.field import Field
 
-Parameters = Mapping[str, Any] | None
+type Parameters = Mapping[str, Any] | None
 """The `spec.parameters` of a ZoneClass, which may be invalid."""
 UNNAMED_ZONES: Final = "each zone of this class"
 """The subject of a warning whose reader may not know the zones."""

@@ -12,8 +12,6 @@ After the challenge has gone, the deletions of the stand-ins are cleared togethe
 new leader's core controller holds the same RecordSets and requests again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 
 from controllers.api.wildcards import Clearance

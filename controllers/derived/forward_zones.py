@@ -3,8 +3,6 @@
 Zones are compared by their ZoneUnits, which record where a zone is served even while its ZoneClass is missing.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ A controller reads what its source Zone has accepted from the ZoneUnits, and des
 `plan_derived` compares them with the RecordSets that it wrote earlier, and `apply_derived` writes the difference.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -22,7 +20,7 @@ from lib.kube.client import Client
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordType
 
-RecordKey = tuple[str, RecordType]
+type RecordKey = tuple[str, RecordType]
 """A relative name and a type."""
 
 

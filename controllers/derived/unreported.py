@@ -4,8 +4,6 @@ While a change is younger than ORDINARY_CHANGE_S, a controller may leave out a s
 The outdated `observedGeneration` says the same. Drift leaves the generation as it is, so drift is never left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta

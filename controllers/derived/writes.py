@@ -1,7 +1,5 @@
 """Writes of generated objects."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, Final
@@ -17,7 +15,7 @@ from lib.kube.objects import ResourceRef
 REJECTION_ERRORS: Final = (BadRequest, Forbidden, Invalid, NotFound, TooLarge)
 """The errors of a write that an immediate retry would get again."""
 
-Admit = Callable[[ResourceRef, Mapping[str, Any]], Awaitable[None]]
+type Admit = Callable[[ResourceRef, Mapping[str, Any]], Awaitable[None]]
 """Raises the KubeError with which admission would deny a manifest."""
 
 

@@ -1,9 +1,7 @@
 """Parsing of name server addresses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from lib.base.address import join_host_port, split_host_port
 from lib.zonemodel.name import Fqdn, validate_host_name
@@ -20,6 +18,7 @@ class Address:
     host: str
     port: int = DNS_PORT
 
+    @override
     def __str__(self) -> str:
         return self.host if self.port == DNS_PORT else join_host_port(self.host, self.port)
 
@@ -31,6 +30,7 @@ class ServerName:
     name: Fqdn
     port: int | None = None
 
+    @override
     def __str__(self) -> str:
         return join_host_port(self.name, self.port)
 

@@ -4,11 +4,9 @@ Record values are canonical text, so equal records compare equal. Wildcards are 
 because an existing name would prevent wildcard synthesis (RFC 4592 section 3.3.1).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
-from typing import Final
+from typing import Final, override
 
 import dns.flags
 import dns.message
@@ -67,6 +65,7 @@ class Question:
     checking_disabled: bool = False
     """Asks a resolver not to validate (RFC 4035 section 3.2.2)."""
 
+    @override
     def __str__(self) -> str:
         return f"{self.name} {dns.rdatatype.to_text(dns.rdatatype.RdataType(self.type))}"
 

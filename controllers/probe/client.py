@@ -3,8 +3,6 @@
 Each query uses its own source port and ID. Responses that do not match it are ignored.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

@@ -5,8 +5,6 @@ then adds every name server in any apex NS RRset, since resolvers may use any of
 resolved or queried stays in the result as unknown. Responses are untrusted, so all counts are bounded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterable, Iterator, Sequence
@@ -148,7 +146,7 @@ MAX_NS_NAMES: Final = 512
 MAX_GLUE_ADDRESSES: Final = 256
 """Maximum number of glue addresses stored per name server."""
 
-Glue = dict[str, list[str]]
+type Glue = dict[str, list[str]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,8 +4,6 @@ A zone has at most one round in progress. Reconcilers read its latest result and
 use a separate worker pool, so they delay only each other.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping

@@ -1,7 +1,5 @@
 """A probe round, which sends every question to every name server of a zone."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -37,7 +35,7 @@ NEVER: Final = datetime.min.replace(tzinfo=UTC)
 UNRESOLVED: Final = "UNRESOLVED"
 """The `incomplete_reason` of a server whose address lookup failed."""
 
-Answers = Mapping[Question, Answer]
+type Answers = Mapping[Question, Answer]
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -3,8 +3,6 @@
 CLI flags, CRDs, admission and the manager's controllers are all derived from each `ProviderRegistration`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
@@ -32,7 +30,7 @@ from lib.kube.client import Client
 from lib.kube.informer import Informer
 from lib.kube.objects import ObjectKey, ResourceRef
 
-FlagValue = str | int | float | bool
+type FlagValue = str | int | float | bool
 
 
 @dataclass(frozen=True, slots=True)

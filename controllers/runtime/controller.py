@@ -1,7 +1,5 @@
 """The reconcile loop, its retry policy, and the watches that feed its work queue."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Hashable, Iterable

@@ -3,8 +3,6 @@
 Metric names follow controller-runtime, with a `dns_api_` prefix.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

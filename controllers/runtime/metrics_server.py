@@ -1,7 +1,5 @@
 """The HTTP server for the manager's metrics and health checks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import TracebackType
 

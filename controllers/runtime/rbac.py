@@ -1,10 +1,8 @@
 """RBAC permissions, as providers and sources declare them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from lib.kube.objects import ResourceRef
 
@@ -25,6 +23,7 @@ class Permission:
     namespace: str = ""
     name: str = ""
 
+    @override
     def __str__(self) -> str:
         resource = f"{self.resource}.{self.group}" if self.group else self.resource
         name = f" {self.name}" if self.name else ""

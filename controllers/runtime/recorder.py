@@ -4,8 +4,6 @@ Repeats increment an existing Event's count. Under load, Events are dropped inst
 flooding the API server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import OrderedDict

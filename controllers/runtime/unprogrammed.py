@@ -1,7 +1,5 @@
 """The gauges for the number and age of the things that are not programmed. Only the leader exports them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Kind-independent write primitives: patches as values, bounded concurrency and a cache of rejected writes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Generator, Hashable, Iterable, Sequence
 from contextlib import closing, suppress
@@ -30,7 +28,7 @@ class Patch:
     incremental: bool = True
 
 
-PatchSequence = Generator[Patch, str]
+type PatchSequence = Generator[Patch, str]
 """Patches to send in order. Each `yield` returns the object's new resourceVersion or raises the request's KubeError."""
 
 

@@ -1,7 +1,5 @@
 """`dns-api backup`: save the DNS objects, their status and their dependencies through the Kubernetes API."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Final

@@ -1,7 +1,5 @@
 """How every command shows, confirms and applies a change."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -31,10 +29,10 @@ from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import KubeError
 
-Propose = Callable[[Reader], Awaitable[Proposal]]
-Question = Callable[[Plan], str]
+type Propose = Callable[[Reader], Awaitable[Proposal]]
+type Question = Callable[[Plan], str]
 """Returns what to ask before a plan is applied, or empty text if it needs no confirmation."""
-Advise = Callable[[Client, Plan, Result], AsyncIterator[str | CommandError]]
+type Advise = Callable[[Client, Plan, Result], AsyncIterator[str | CommandError]]
 """Yields the notes for the result of a plan that was applied without an error, and an error if it is not in effect."""
 
 _HARMS: Final = {

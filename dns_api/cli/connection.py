@@ -1,7 +1,5 @@
 """Connection flags and API error reporting for the client commands."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import Awaitable, Callable, Iterator
@@ -79,7 +77,7 @@ class Connection:
         )
 
 
-CommandAction = Callable[[Client], Awaitable[int | None]]
+type CommandAction = Callable[[Client], Awaitable[int | None]]
 
 
 def connect(kubeconfig: Path | None, context: str | None, *, is_local: bool = False) -> Connection:

@@ -1,7 +1,5 @@
 """`dns-api dnssec`: inspect signed zones, and replace, import or export their keys."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Typer extensions and parsers for common flag values."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import re
@@ -11,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import is_dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any, Final, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, Final, get_type_hints, override
 
 import orjson
 import typer
@@ -49,12 +47,14 @@ class RootGroup(TyperGroup):
     It escapes all output, rejects repeated options, and removes Python type names from help and validation errors.
     """
 
+    @override
     def main(self, *args: Any, **kwargs: Any) -> Any:
         # Without `color`, Typer would silently drop ANSI sequences from a pipe before they can be escaped.
         kwargs["color"] = True
         with escaped_output():
             return super().main(*args, **kwargs)
 
+    @override
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # Typer's types are private.
         command = super().get_command(ctx, cmd_name)
         if command is None:
@@ -67,6 +67,7 @@ class RootGroup(TyperGroup):
                 _set_metavar(parameter, ctx)
         return command
 
+    @override
     def invoke(self, ctx: Any) -> Any:
         try:
             return super().invoke(ctx)
@@ -160,6 +161,7 @@ def _set_metavar(parameter: object, ctx: Any) -> None:
 class BooleanFlagCommand(TyperCommand):
     """A command that also accepts `--flag=true` and `--flag=false`, as Kubernetes components do."""
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # Typer's context type is private.
         flags = {
             on: off

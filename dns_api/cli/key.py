@@ -1,7 +1,5 @@
 """`dns-api key`: manage the keys for dynamic updates."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from enum import StrEnum
 from typing import Annotated, Final

@@ -4,8 +4,6 @@ Each subcommand's module provides `register(app)` and is imported only when that
 startup fast and lets the name server run without the other commands' dependencies.
 """
 
-from __future__ import annotations
-
 import atexit
 import errno
 import gc
@@ -16,7 +14,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from types import FrameType, ModuleType
-from typing import Annotated, Any, Final, NoReturn
+from typing import Annotated, Any, Final, NoReturn, override
 
 import typer
 
@@ -98,10 +96,12 @@ def _distinct_from_changes(is_plan: bool) -> Iterator[None]:
 class _TaskGroup(RootGroup):
     """The top-level command, whose help lists the commands by task."""
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         with _distinct_from_changes("plan" in args):
             return super().parse_args(ctx, args)
 
+    @override
     def invoke(self, ctx: Any) -> Any:
         try:
             return super().invoke(ctx)
@@ -109,6 +109,7 @@ class _TaskGroup(RootGroup):
             with _distinct_from_changes(ctx.invoked_subcommand == "plan"):
                 raise
 
+    @override
     def format_options(self, ctx: Any, formatter: Any) -> None:  # Typer's types are private.
         tasks = ALL_TASKS if is_full_help(ctx) else EVERYDAY_TASKS
         width = max(map(len, COMMANDS))

@@ -1,7 +1,5 @@
 """`dns-api name-server`: add, list and delete name servers on other machines."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import asdict, dataclass, replace
 from typing import Annotated, Final

@@ -4,14 +4,12 @@ Object names, annotations, record data and messages are written by other people.
 clear the screen, write to the clipboard (OSC 52), or hide and reorder text (Unicode TR 36).
 """
 
-from __future__ import annotations
-
 import io
 import select
 import sys
 from collections.abc import Buffer, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
-from typing import Literal, TextIO
+from typing import Literal, TextIO, override
 
 import typer
 
@@ -24,6 +22,7 @@ class _WaitingFile(io.FileIO):
     Python's own streams then drop the rest. Making the pipe blocking would change it for that process too.
     """
 
+    @override
     def write(self, data: Buffer) -> int:
         content, written = memoryview(data), 0
         while written < len(content):
@@ -38,19 +37,24 @@ class _EscapingStream(io.TextIOBase):
     def __init__(self, stream: TextIO) -> None:
         self.stream = stream
 
+    @override
     def write(self, text: str) -> int:
         self.stream.write(escape_text(text))
         return len(text)
 
+    @override
     def flush(self) -> None:
         self.stream.flush()
 
+    @override
     def close(self) -> None:
         """Leave the underlying stream open."""
 
+    @override
     def isatty(self) -> bool:
         return self.stream.isatty()
 
+    @override
     def fileno(self) -> int:
         return self.stream.fileno()
 

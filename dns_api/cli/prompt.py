@@ -1,7 +1,5 @@
 """Questions on the terminal."""
 
-from __future__ import annotations
-
 import typer
 
 from dns_api.cli.connection import CommandFailure

@@ -1,7 +1,5 @@
 """The `--<provider> ZONE` flags, with which a command opens a zone at a DNS service."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, make_dataclass

@@ -3,8 +3,6 @@
 The command holds the manager's Lease while it writes, so that no controller decides ownership from partial state.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """How every command that writes prints its `Result` and exits."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import sys

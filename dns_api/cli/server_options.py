@@ -1,7 +1,5 @@
 """Parsing of the options that name DNS servers."""
 
-from __future__ import annotations
-
 import typer
 
 from controllers.probe.address import Address, ServerName, parse_server

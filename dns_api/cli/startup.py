@@ -1,7 +1,5 @@
 """Start-up of the commands that send a few requests and exit. Most of their CPU time is spent in imports."""
 
-from __future__ import annotations
-
 import importlib
 import os
 from collections.abc import Iterator

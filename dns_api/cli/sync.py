@@ -1,7 +1,5 @@
 """`dns-api sync`: its flags, its questions and its output."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """`dns-api token`: create, list and revoke the named tokens of `dns-api up`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import partial
 from typing import Annotated, Any

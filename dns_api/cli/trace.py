@@ -1,7 +1,5 @@
 """`dns-api trace`: find out whether a name works and, if not, why."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 import typer

@@ -1,7 +1,5 @@
 """`dns-api uninstall`: the last step of removing dns-api from a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Final
 

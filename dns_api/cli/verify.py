@@ -1,7 +1,5 @@
 """`dns-api verify`: compare live DNS answers with a Zone's RecordSets."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

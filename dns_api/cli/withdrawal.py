@@ -1,7 +1,5 @@
 """`dns-api withdrawal`: list and archive RecordWithdrawals, and create waivers."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The options that the commands for records and zones share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Replacing an address, or a network with another of the same size, in many zones."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict
@@ -9,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from ipaddress import ip_address, ip_network
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.derived import REVERSE
 from controllers.api.group import ZONE_CLASSES
@@ -68,6 +66,7 @@ class Renumbering:
             raise InputError("new", f"{new} is the same as {old}; give the address or network that replaces it")
         return cls(source, target)
 
+    @override
     def __str__(self) -> str:
         if self.old.num_addresses == 1:
             return f"{self.old.network_address} with {self.new.network_address}"

@@ -1,7 +1,5 @@
 """Legacy and aggregated (apidiscovery.k8s.io/v2) discovery documents, and `/version`."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import platform

@@ -1,7 +1,5 @@
 """The registry of served resources. It is updated on the event loop and also read from worker threads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 
@@ -15,7 +13,7 @@ from dns_api.standalone.resource import Resource
 from dns_api.standalone.schema.structural import StructuralSchema, parse_node
 from dns_api.standalone.store.record import Event, EventType
 
-GroupVersionResource = tuple[str, str, str]
+type GroupVersionResource = tuple[str, str, str]
 
 
 class Registry:

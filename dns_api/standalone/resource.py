@@ -1,13 +1,11 @@
 """The description of an API resource, shared by discovery, storage, printing and validation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-JsonObject = dict[str, Any]
+type JsonObject = dict[str, Any]
 
 ANY_CONTENT: Mapping[str, Any] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 STANDARD_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")

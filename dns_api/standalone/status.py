@@ -1,7 +1,5 @@
 """API errors as meta/v1 Status objects, with kube-apiserver's codes and messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace

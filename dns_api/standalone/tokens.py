@@ -3,14 +3,12 @@
 Each is one Secret in the system namespace. It has the role, the scope and a digest of the token, but not the token.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.group import DNSSEC_NAMESPACE, GROUP, SECRETS
 from lib.base import system
@@ -55,6 +53,7 @@ class Binding:
     namespace: str
     zone: ObjectKey | None = None
 
+    @override
     def __str__(self) -> str:
         return f"{self.role} in {self.scope}"
 

@@ -3,8 +3,6 @@
 It needs only the `kubernetes` package, and follows docs/reference/provider-contract.md. Run one replica.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading
@@ -16,8 +14,8 @@ from urllib.parse import quote
 
 from kubernetes import client, config, watch
 
-Object = dict[str, Any]
-Outcome = tuple[str, str, str]
+type Object = dict[str, Any]
+type Outcome = tuple[str, str, str]
 """The status, reason and message of a condition."""
 
 API = ("dns.appthrust.io", "v1alpha1")

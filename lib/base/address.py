@@ -6,8 +6,6 @@ An IPv6 address needs brackets before a port. An IPv4 address may have them too,
 `[$(POD_IP)]:53` works for both families. Each caller decides whether it needs a port, and whether it takes host names.
 """
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final

@@ -1,7 +1,5 @@
 """A Python child process that inherits no secrets. Start it with `system.start_child`."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal

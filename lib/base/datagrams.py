@@ -4,8 +4,6 @@ The socket module needs two system calls for each datagram, and converts the cli
 a sixth of the time of a cached DNS response. Here a reply reuses the buffer, the address and the packet info of its request.
 """
 
-from __future__ import annotations
-
 import ctypes
 import mmap
 import os
@@ -35,7 +33,7 @@ _libc: Final = ctypes.CDLL(None, use_errno=True)
 _libc.recvmmsg.argtypes = (ctypes.c_int, ctypes.c_void_p, ctypes.c_uint, ctypes.c_int, ctypes.c_void_p)
 _libc.sendmmsg.argtypes = (ctypes.c_int, ctypes.c_void_p, ctypes.c_uint, ctypes.c_int)
 
-Request = tuple[bytes, tuple[str, int]]
+type Request = tuple[bytes, tuple[str, int]]
 """A datagram, with the host and port that sent it."""
 
 

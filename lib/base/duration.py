@@ -1,7 +1,5 @@
 """The syntax of durations in flags, annotations and settings: `30`, `1.5s`, `500ms`, `1h30m`, `90d` or `2w`."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,11 +1,9 @@
 """The event loop of the long-running processes."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Coroutine
-from typing import Any
+from typing import Any, override
 
 import uvloop
 
@@ -20,13 +18,14 @@ class EventLoop(uvloop.Loop):
     therefore keep a process from reaching the API server.
     """
 
+    @override
     async def getaddrinfo(
         self,
         host: str | bytes | None,
         port: str | bytes | int | None,
         *,
         family: int = 0,
-        type: int = 0,  # noqa: A002 - the name in asyncio
+        type: int = 0,
         proto: int = 0,
         flags: int = 0,
     ) -> Any:

@@ -1,7 +1,5 @@
 """Installation hints for optional dependencies. This module is in the lowest layer because every layer needs it."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Sharing one event loop between tenants whose work can be expensive."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable
 from contextlib import asynccontextmanager

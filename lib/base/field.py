@@ -4,13 +4,11 @@ A JSON null counts as absent. Validators yield errors so that callers can report
 Error messages stay short regardless of the size of the rejected value.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Final
+from typing import Final, override
 
 from lib.base.text import truncate
 
@@ -47,6 +45,7 @@ class FieldError:
         name = f"{self.reason}: " if self.reason is FieldErrorType.INVALID_PROVIDER else ""
         return f"{name}found {self.found}, expected {self.allowed}"
 
+    @override
     def __str__(self) -> str:
         return f"{self.field}: {self.message}"
 

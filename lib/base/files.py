@@ -4,8 +4,6 @@ Every function raises OSError with `filename` set and a `strerror` that says wha
 for a missing file, a file that is too large, and one that is not text.
 """
 
-from __future__ import annotations
-
 import errno
 import glob
 import io

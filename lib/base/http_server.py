@@ -5,8 +5,6 @@ let an attacker lock everyone else out. Instead, it evicts the connection with t
 age.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress
@@ -20,7 +18,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 from urllib.parse import urlsplit
 
 import structlog
@@ -49,7 +47,7 @@ _protocol_log.addFilter(
     lambda record: not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError | ConnectionError))
 )
 
-Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+type Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,9 +112,11 @@ class _Connection(web.RequestHandler):
         with suppress(OSError):  # A TLS transport cannot be aborted during its handshake or shutdown.
             self._socket.shutdown(socket.SHUT_RDWR)
 
+    @override
     def log_access(self, *args: Any, **kwargs: Any) -> None:
         """Write no access log."""
 
+    @override
     def data_received(self, data: bytes) -> None:
         if self.idle:
             self.idle, self.since_s, self.lines = False, system.monotonic(), 0
@@ -125,11 +125,13 @@ class _Connection(web.RequestHandler):
         if not self.closed.is_set():
             super().data_received(data)
 
+    @override
     async def start(self) -> None:
         # A cancelled task would keep its last request in a reference cycle.
         with suppress(asyncio.CancelledError):
             await super().start()
 
+    @override
     def handle_error(
         self, request: web.BaseRequest, status: int = 500, exc: BaseException | None = None, message: str | None = None
     ) -> web.StreamResponse:
@@ -138,6 +140,7 @@ class _Connection(web.RequestHandler):
         finally:
             _release_frames(exc)
 
+    @override
     def connection_lost(self, exc: BaseException | None) -> None:
         self.closed.set()
         super().connection_lost(exc)
@@ -371,7 +374,7 @@ def is_trusted_host(header: str, server_names: Collection[str]) -> bool:
 MAX_CONNECTIONS: Final = 64
 _MONITORING_LIMITS: Final = HttpLimits(connections=MAX_CONNECTIONS, buffered_bytes=1024 * 1024, shutdown_s=0.5)
 
-RequestHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+type RequestHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 @web.middleware

@@ -4,8 +4,6 @@ A zone of 5,000 record sets has 200 parts, and an edit replaces one of them. Fin
 without a loop in Python, keeps the cost of the edit close to that in a small zone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import compress, count

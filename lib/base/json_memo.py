@@ -4,8 +4,6 @@ A bulk write sends thousands of objects that differ in a few fields. A check tha
 the references, then runs once. The key is the whole encoded value and not a digest, so two values never share a result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

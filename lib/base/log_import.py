@@ -1,7 +1,5 @@
 """An import of structlog that leaves out Rich."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 

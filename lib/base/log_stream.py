@@ -1,7 +1,5 @@
 """A log stream that drops lines instead of blocking on a slow reader."""
 
-from __future__ import annotations
-
 import os
 import select
 import sys

@@ -1,7 +1,5 @@
 """A cache of computed results whose memory is limited in bytes."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Final
 

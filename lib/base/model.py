@@ -1,12 +1,10 @@
 """The base class for API types, and canonical JSON encoding for digests."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from functools import cache, lru_cache
 from operator import itemgetter
-from typing import Any, Final
+from typing import Any, Final, override
 
 import orjson
 from pydantic import AfterValidator, BaseModel, ConfigDict
@@ -24,6 +22,7 @@ class Model(BaseModel):
 
     model_config = ConfigDict(frozen=True, alias_generator=to_camel, populate_by_name=True, extra="ignore")
 
+    @override
     def __eq__(self, other: object) -> bool:
         # Most comparisons are of equal values, many of them shared. pydantic's general comparison takes several times as long.
         if self is other:
@@ -78,6 +77,7 @@ class CompactModel(Model):
     CPython shares at most 30 keys, including those of cached properties. With more, the dict is five times as large.
     """
 
+    @override
     def model_post_init(self, _context: Any, /) -> None:
         if len(vars(self)) > _SMALL_DICT_KEYS:
             fields = _shared_keys(type(self)).copy()

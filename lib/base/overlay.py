@@ -1,9 +1,7 @@
 """A dict whose copies share their entries, so that editing a copy of a large dict costs only as much as the edit."""
 
-from __future__ import annotations
-
 from collections.abc import ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 MAX_OVERLAY_ENTRIES: Final = 256
 
@@ -32,20 +30,24 @@ class OverlayDict[K, V](MutableMapping[K, V]):
         base, overlay = source._layers
         self._layers = _Layers(base, dict(overlay))
 
+    @override
     def get(self, key: K, default: Any = None) -> Any:
         base, overlay = self._layers
         value = overlay[key] if key in overlay else base.get(key)
         return default if value is None else value
 
+    @override
     def __getitem__(self, key: K) -> V:
         value: V | None = self.get(key)
         if value is None:
             raise KeyError(key)
         return value
 
+    @override
     def __contains__(self, key: Any) -> bool:
         return self.get(key) is not None
 
+    @override
     def __setitem__(self, key: K, value: V) -> None:
         old = self.get(key)
         if old is None:
@@ -53,21 +55,26 @@ class OverlayDict[K, V](MutableMapping[K, V]):
         if old is not value:
             self._layers.overlay[key] = value
 
+    @override
     def __delitem__(self, key: K) -> None:
         if key not in self:
             raise KeyError(key)
         self._length -= 1
         self._layers.overlay[key] = None
 
+    @override
     def __len__(self) -> int:
         return self._length
 
+    @override
     def __iter__(self) -> Iterator[K]:
         return iter(self._flatten())
 
+    @override
     def items(self) -> ItemsView[K, V]:
         return _Items(self)
 
+    @override
     def values(self) -> ValuesView[V]:
         return _Values(self)
 
@@ -100,6 +107,7 @@ class _Items[K, V](ItemsView[K, V]):
 
     _mapping: OverlayDict[K, V]
 
+    @override
     def __iter__(self) -> Iterator[tuple[K, V]]:
         return iter(self._mapping._flatten().items())
 
@@ -107,5 +115,6 @@ class _Items[K, V](ItemsView[K, V]):
 class _Values[V](ValuesView[V]):
     _mapping: OverlayDict[Any, V]
 
+    @override
     def __iter__(self) -> Iterator[V]:
         return iter(self._mapping._flatten().values())

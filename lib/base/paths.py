@@ -4,8 +4,6 @@
 cannot be examined. `up --prune` would take it for deleted, and delete its objects. These functions raise OSError instead.
 """
 
-from __future__ import annotations
-
 import errno
 import stat
 from pathlib import Path

@@ -4,8 +4,6 @@
 blocks, and differ only because they answer other questions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from functools import lru_cache
@@ -15,7 +13,7 @@ from typing import Final
 
 from lib.base.address import is_address, is_ipv4
 
-Network = IPv4Network | IPv6Network
+type Network = IPv4Network | IPv6Network
 
 
 def _parse(*texts: str) -> tuple[Network, ...]:

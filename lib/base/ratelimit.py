@@ -1,7 +1,5 @@
 """Client-side rate limiting, bounded concurrency and retry backoff."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque

@@ -1,7 +1,5 @@
 """What all listeners share to limit a remote client: the definition of a client, and bounds on its socket buffers."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from typing import Final

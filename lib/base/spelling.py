@@ -1,7 +1,5 @@
 """Recognition of typing mistakes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from os.path import commonprefix

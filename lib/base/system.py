@@ -4,8 +4,6 @@ Product code calls these functions instead of `time`, `random`, `secrets` and `u
 the operating system in one place, and repeat a run exactly. An event loop's `time()` is the same clock as `monotonic`.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import random as _random

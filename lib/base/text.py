@@ -1,7 +1,5 @@
 """Formatting helpers for messages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

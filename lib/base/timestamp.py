@@ -1,7 +1,5 @@
 """HTTP dates, Retry-After headers and RFC 3339 timestamps."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """TLS client contexts that verify certificates as kubectl does, and the loading of PEM files."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
@@ -25,8 +23,8 @@ def client_context(*, cadata: str | None = None) -> ssl.SSLContext:
 def set_verify_flags(context: ssl.SSLContext) -> ssl.SSLContext:
     """Apply the chain validation rules of Go clients to `context` and return it.
 
-    Python 3.13 enables VERIFY_X509_STRICT, which rejects the certificates of many working clusters, for example
-    those without an Authority Key Identifier. Earlier versions reject an intermediate CA as a trust anchor.
+    Python enables VERIFY_X509_STRICT, which rejects the certificates of many working clusters, for example
+    those without an Authority Key Identifier. An intermediate CA is accepted as a trust anchor.
     Signatures, validity periods and host names are still verified.
     """
     context.verify_flags = (context.verify_flags & ~ssl.VERIFY_X509_STRICT) | ssl.VERIFY_X509_PARTIAL_CHAIN

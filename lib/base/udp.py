@@ -1,13 +1,11 @@
 """A UDP client socket that is closed even if the task that opens it is cancelled."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
-Endpoint = tuple[str, int]
+type Endpoint = tuple[str, int]
 MAX_QUEUED_DATAGRAMS: Final = 64
 """Further datagrams are dropped, as in a full receive buffer."""
 
@@ -37,15 +35,18 @@ class UdpSocket(asyncio.DatagramProtocol):
         if self._transport is not None:
             self._transport.close()
 
+    @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
         if self._closed:
             transport.close()
 
+    @override
     def datagram_received(self, data: bytes, addr: Endpoint) -> None:
         if self._received.qsize() < MAX_QUEUED_DATAGRAMS:
             self._received.put_nowait((data, addr))
 
+    @override
     def error_received(self, exc: Exception) -> None:
         self._received.put_nowait(exc if isinstance(exc, OSError) else OSError(str(exc)))
 

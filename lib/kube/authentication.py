@@ -1,7 +1,5 @@
 """Select the credentials of a kubeconfig's user in kubectl's order, and keep them current."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

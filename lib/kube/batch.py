@@ -6,8 +6,6 @@ and returns its own response. So a caller sends single writes, and handles their
 A write and its response each take two lines: a JSON array that describes it, and its JSON body.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A Kubernetes REST client that works with plain dicts. It retries only throttled requests, and caches nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import ssl

@@ -1,7 +1,5 @@
 """Find and read kubeconfig files, and build an API client from them or from the service account of the pod."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 An unknown field is refused. A newer kubectl may obey it, and ignoring it could mean acting as another user.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from dataclasses import dataclass, field

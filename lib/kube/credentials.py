@@ -3,8 +3,6 @@
 The library is slow to import, so this module is imported only when it is needed.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path

@@ -5,8 +5,6 @@ Anyone who can write one object must not be able to break the list or watch that
 as a whole first, and each object in it is then checked alone.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

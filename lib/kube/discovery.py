@@ -1,7 +1,5 @@
 """API discovery: the resources that a server offers and their names."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

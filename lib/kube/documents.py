@@ -1,7 +1,5 @@
 """Manifest loading from files, directories and standard input, with errors reported per document."""
 
-from __future__ import annotations
-
 import errno
 import json
 import re
@@ -10,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 import orjson
 import yaml
@@ -125,6 +123,7 @@ class DocumentError:
     messages: tuple[str, ...]
     display_name: str = ""
 
+    @override
     def __str__(self) -> str:
         return f"{self.location}: {'; '.join(self.messages)}"
 
@@ -448,6 +447,7 @@ def _reject_duplicate_keys(pairs: Sequence[tuple[str, Any]]) -> dict[str, Any]:
 class _Loader(KubernetesLoader):
     """A YAML loader that rejects the keys that kubectl would silently drop or rewrite."""
 
+    @override
     def flatten_mapping(self, node: yaml.MappingNode) -> None:
         """Replace the merge keys of a mapping. As in kubectl, a merge also overrides the keys before it."""
         pairs: dict[str, tuple[yaml.Node, yaml.Node]] = {}

@@ -1,8 +1,6 @@
 # ruff: noqa: N818  (class names match the Kubernetes StatusReason values)
 """Kubernetes API errors and their construction from HTTP responses and transport exceptions."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Credential plugins: the `exec` field of a kubeconfig's user (API group client.authentication.k8s.io)."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json
@@ -127,7 +125,8 @@ async def _stop(process: asyncio.subprocess.Process) -> None:
     try:
         # Ctrl-C reaches the plugin too. Killed at once in a password prompt, it would leave the terminal without echo.
         with suppress(TimeoutError):
-            await asyncio.wait_for(process.wait(), _EXIT_GRACE_S)
+            async with asyncio.timeout(_EXIT_GRACE_S):
+                await process.wait()
     finally:
         # Closing the transport kills the plugin. `kill` alone would leave `wait` blocked for as long as a child of
         # the plugin, such as a browser, keeps the pipe open.

@@ -1,7 +1,5 @@
 """Write fencing: prevent a former leader from sending requests after its Lease has expired."""
 
-from __future__ import annotations
-
 import asyncio
 import types
 from collections.abc import Callable, Coroutine, Generator

@@ -1,7 +1,5 @@
 """The HTTP transport for the API client. A request is retried only once, after a 401 and a credential refresh."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import socket
@@ -10,7 +8,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any, Final, override
 from urllib.parse import urlencode
 
 import aiohttp
@@ -81,9 +79,11 @@ class HttpTransport(Transport):
         else:
             self._headers.append(header)
 
+    @override
     async def close(self) -> None:
         await self._session.close()
 
+    @override
     async def request(
         self,
         method: str,
@@ -103,6 +103,7 @@ class HttpTransport(Transport):
             return await read_body(response.content.iter_any(), max_bytes, f"{method} {path}")
 
     @asynccontextmanager
+    @override
     async def stream(
         self, path: str, query: Query, *, timeout_s: float, idle_timeout_s: float, accept: str | None = None
     ) -> AsyncIterator[AsyncIterator[bytes]]:
@@ -204,12 +205,14 @@ class _AbortingConnector(aiohttp.TCPConnector):
     A graceful TLS shutdown waits for the peer, so the socket could outlive the session and its event loop.
     """
 
+    @override
     async def _create_connection(self, *args: Any, **kwargs: Any) -> ResponseHandler:
         protocol = await super()._create_connection(*args, **kwargs)
         if self.closed:  # The session was closed during the handshake.
             protocol.abort()
         return protocol
 
+    @override
     async def _wrap_create_connection(self, *args: Any, **kwargs: Any) -> tuple[asyncio.Transport, ResponseHandler]:
         create_protocol, *others = args
         protocol = create_protocol()
@@ -220,6 +223,7 @@ class _AbortingConnector(aiohttp.TCPConnector):
             protocol.abort()
             raise
 
+    @override
     def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
         if (should_close or protocol.should_close) and protocol.transport is not None and protocol.is_connected():
             protocol.transport.abort()
@@ -231,11 +235,13 @@ class FencedRequest(aiohttp.ClientRequest):
     connection.
     """
 
+    @override
     async def send(self, conn: Connection) -> aiohttp.ClientResponse:
         if self.method != "GET":
             assert_leading()
         return await super().send(conn)
 
+    @override
     async def write_bytes(
         self, writer: AbstractStreamWriter, conn: Connection, content_length: int | None = None
     ) -> None:

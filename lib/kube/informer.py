@@ -4,8 +4,6 @@ An object that fails to decode is treated as unknown rather than deleted, and a 
 unchanged.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
@@ -13,7 +11,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from itertools import cycle
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 from lib.base import system
 from lib.base.fairness import TimeSlice
@@ -398,6 +396,7 @@ class Informer[T](ObjectCache[T]):
         """Decode errors by key. For these objects, `get` returns the last valid version, if any."""
         return self._undecodable
 
+    @override
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
         """Add an index for `by_index`. Raises ValueError if the informer has already synced."""
         if self._last_contact is not None:

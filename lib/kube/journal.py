@@ -4,15 +4,13 @@ Suppose that the API server dies during an import. It has acknowledged some writ
 were never sent. The error tells none of that, and the objects cannot be read again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from enum import Enum
 from http import HTTPStatus
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 import aiohttp
 
@@ -31,6 +29,7 @@ class Target(NamedTuple):
     ref: ResourceRef
     key: ObjectKey
 
+    @override
     def __str__(self) -> str:
         return f"{self.ref.kind} {self.key}"
 

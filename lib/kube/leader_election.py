@@ -5,8 +5,6 @@ duration. If a leader stalls past its deadline, `lib.kube.fencing` blocks its un
 still complete.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Mapping

@@ -3,10 +3,8 @@
 Request counts are collected at scrape time, so that the transport does not need to import prometheus_client.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, override
 
 from prometheus_client import Counter, Gauge
 from prometheus_client.core import CounterMetricFamily, Metric
@@ -46,6 +44,7 @@ def count_list(resource: str) -> None:
 
 
 class _RequestCollector(Collector):
+    @override
     def collect(self) -> Iterator[Metric]:
         family = CounterMetricFamily(
             "dns_api_rest_client_requests",

@@ -1,7 +1,5 @@
 """Validators for Kubernetes names and labels. Each returns a list of kube-apiserver's error messages."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

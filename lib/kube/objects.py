@@ -1,7 +1,5 @@
 """Resource references, object keys, metadata and JSON encoding."""
 
-from __future__ import annotations
-
 import gc
 import re
 from collections.abc import Mapping
@@ -9,14 +7,14 @@ from dataclasses import dataclass, field, fields
 from functools import lru_cache
 from operator import attrgetter
 from types import MappingProxyType
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 from urllib.parse import quote
 
 import orjson
 
 Manifest = dict[str, Any]
 """A Kubernetes object as decoded from JSON or YAML, with the field names of the API."""
-ReadOnlyManifest = Mapping[str, Any]
+type ReadOnlyManifest = Mapping[str, Any]
 """A manifest that the function which receives it does not modify."""
 
 
@@ -71,11 +69,12 @@ class ObjectKey(NamedTuple):
         metadata = _require_metadata(obj)
         return cls(share_text(metadata.get("namespace") or ""), metadata["name"])
 
+    @override
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
 
-SpecManagers = tuple[tuple[str, tuple[str, ...]], ...]
+type SpecManagers = tuple[tuple[str, tuple[str, ...]], ...]
 """Field managers and the top-level spec fields in which they own a value, latest writer first."""
 
 

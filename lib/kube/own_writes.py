@@ -7,8 +7,6 @@ runs on it, and those report back to the reconcile's `OwnWrites`.
 Writes still need preconditions. The rule does not cover other keys, other processes or a write whose response is lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager

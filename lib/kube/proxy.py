@@ -3,8 +3,6 @@
 The rules of urllib, which aiohttp would use, know no networks in NO_PROXY and do not exempt loopback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network

@@ -1,7 +1,5 @@
 """Repeat a request when the API server asks the client to come back later."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager

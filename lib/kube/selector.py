@@ -1,7 +1,5 @@
 """Label selectors in the syntax of `kubectl --selector`: `k=v,k!=v,k in (a,b),k notin (a,b),k,!k`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
@@ -43,7 +41,7 @@ class Requirement:
         return (value in self.values) is (self.operator is Operator.IN)
 
 
-Selector = tuple[Requirement, ...]
+type Selector = tuple[Requirement, ...]
 
 
 class SelectorError(ValueError):

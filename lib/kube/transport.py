@@ -1,7 +1,5 @@
 """The address and credentials of an API server, and the interface that carries a client's requests to it."""
 
-from __future__ import annotations
-
 import base64
 import io
 import ssl
@@ -61,11 +59,11 @@ def basic_authorization(user: str, password: str) -> str:
     return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
 
 
-ConfigLoader = Callable[[], Awaitable[ClientConfig]]
+type ConfigLoader = Callable[[], Awaitable[ClientConfig]]
 
 
-Query = Mapping[str, str]
-WarningHandler = Callable[[str], None]
+type Query = Mapping[str, str]
+type WarningHandler = Callable[[str], None]
 """Called once for each distinct Warning header (RFC 7234 section 5.5)."""
 
 NO_RESPONSE_CODE: Final = "<error>"

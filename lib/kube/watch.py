@@ -1,7 +1,5 @@
 """Watches as async iterators, for commands that run without a controller."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing

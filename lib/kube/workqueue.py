@@ -1,7 +1,5 @@
 """A deduplicating work queue with delays and per-key backoff, modelled on client-go. Not thread-safe."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math

@@ -4,8 +4,6 @@ Admission and the audit of all zones call `check_record`. They differ only in th
 what they know about other names. What cannot be known is never reported.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

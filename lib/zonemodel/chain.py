@@ -1,7 +1,5 @@
 """Where a name leads, according to the records of known zones. Names are absolute, without a trailing dot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -14,7 +12,7 @@ MAX_REDIRECTIONS: Final = 32
 """More than resolvers follow. The end of a longer chain is unknown."""
 ADDRESS_TYPES: Final = ("A", "AAAA")
 
-Node = Mapping[str, Sequence[str]]
+type Node = Mapping[str, Sequence[str]]
 """The values at one name by type.
 
 A CNAME or DNAME without exactly one value has an unknown target. An A or AAAA has a value only if it is an alias.
@@ -142,7 +140,7 @@ class ZoneContent:
         return self if not self.domain or is_at_or_below(name, self.domain) else None
 
 
-ZoneFinder = Callable[[str], ZoneContent | None]
+type ZoneFinder = Callable[[str], ZoneContent | None]
 """A function that returns the zone that answers for a name, if it is known."""
 
 

@@ -1,7 +1,5 @@
 """Reverse zones for networks that do not end at a label boundary."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_network
 
 from lib.base.private import SITE_NETWORKS

@@ -3,8 +3,6 @@
 They are hard or impossible to see, but a receiver that compares the value, or looks for `v=spf1` at its start, fails.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from typing import Final

@@ -4,8 +4,6 @@ A HostedZone is either a manifest, which describes a whole zone, or an immutable
 sets.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The hostnames that a record set directs clients to, or proves control of. All names are relative to one zone."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from lib.zonemodel.name import APEX

@@ -5,8 +5,6 @@
 than normalizing them.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Iterable

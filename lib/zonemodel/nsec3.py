@@ -1,7 +1,5 @@
 """The limits on NSEC3 parameters, for every source of zones. A name server hashes names for each negative answer."""
 
-from __future__ import annotations
-
 from typing import Final
 
 MAX_ITERATIONS: Final = 50

@@ -8,8 +8,6 @@ so is its glue.
 The core controller, the providers, the audit, the commands and doctor all ask this module.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 The `correct_` functions return what the author probably meant, or an empty string if that is not evident.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Iterator, Sequence

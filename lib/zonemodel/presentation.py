@@ -1,7 +1,5 @@
 """Presentation format of names and types, for messages and logs."""
 
-from __future__ import annotations
-
 import dns.name
 import dns.rdatatype
 

@@ -1,7 +1,5 @@
 """Resource record TYPE codes (IANA DNS parameters) and per-type query counters."""
 
-from __future__ import annotations
-
 from typing import Final
 
 A: Final = 1

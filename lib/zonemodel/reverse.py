@@ -1,7 +1,5 @@
 """The names of addresses in reverse zones (RFC 1035 section 3.5, RFC 3596 section 2.5 and RFC 2317)."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv6Address
 

@@ -1,7 +1,5 @@
 """Wire-format RRsets (RFC 2181 section 5) and zones, shared by master files, snapshots and the name server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Immutable snapshots of hosted zones: digests, pagination and conversion to wire-format RRsets."""
 
-from __future__ import annotations
-
 import hashlib
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 A backend must not retry writes or report a failed read as an empty result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Collection, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 

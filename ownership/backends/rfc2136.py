@@ -3,8 +3,6 @@
 Each addition has the previously read RRset as a prerequisite, so only one of two concurrent writers succeeds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple, cast
 

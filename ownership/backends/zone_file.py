@@ -4,8 +4,6 @@ Each write replaces the file and increments the serial, dropping comments and $I
 hand is therefore copied first. Signed zones are read-only.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os
@@ -34,7 +32,7 @@ from ownership.naming import OwnerID, is_marker_name, state_hash
 
 _SERIAL: Final = slice(-20, -16)
 
-_Edit = Callable[[list[bytes]], list[bytes]]
+type _Edit = Callable[[list[bytes]], list[bytes]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,8 +3,6 @@
 Decoders raise FormatError, prefixed with their `label` argument.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import hashlib

@@ -3,8 +3,6 @@
 A new revision reuses unchanged pages byte for byte, even if another program wrote them.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 from bisect import bisect_right

@@ -3,8 +3,6 @@
 The cache knows nothing about DNS lookups. `responder.py` decides what may be stored and puts the parts together again.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from lib.zonemodel.name import WireName
@@ -17,7 +15,7 @@ KEY_NAME_OFFSET: Final = 11
 _ENTRY_OVERHEAD_BYTES: Final = 310
 """The memory of an entry's tuple, of the headers of its byte strings, and of its slot in a dictionary that just grew."""
 
-CachedResponse = tuple[int, bytes, bytes, int, WireName, int, bytes]
+type CachedResponse = tuple[int, bytes, bytes, int, WireName, int, bytes]
 """A response without the parts that differ between two queries with the same key.
 
 The items are the size of the query, the response's header after the ID, its bytes from the root label of the QNAME up to

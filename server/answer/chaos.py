@@ -1,7 +1,5 @@
 """Answers to CHAOS-class queries for the server's version and identity (RFC 4892), and its state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Forwarding to the update gateway (RFC 2136 section 6). Messages pass through unchanged, so the server needs no keys."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter
@@ -22,7 +20,7 @@ from server.answer.query import Query
 from server.protocol.keyring import KeyStore
 from server.protocol.wire import ForwardedReply
 
-Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
+type Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
 """A function that takes a request and the client's address, and yields the responses."""
 
 MAX_PENDING: Final = 512
@@ -69,13 +67,15 @@ class UpdateForwarder:
         self._is_draining = True
         await asyncio.sleep(0)  # A request that was just accepted starts its relay.
         with suppress(TimeoutError):
-            await asyncio.wait_for(self._is_idle.wait(), DRAIN_TIMEOUT_S)
+            async with asyncio.timeout(DRAIN_TIMEOUT_S):
+                await self._is_idle.wait()
         for wait in self._waits:
             if not wait.expired():
                 wait.reschedule(0)
         if self._waits:
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._is_idle.wait(), _CANCEL_TIMEOUT_S)
+                async with asyncio.timeout(_CANCEL_TIMEOUT_S):
+                    await self._is_idle.wait()
 
     def has_unknown_key(self, query: Query) -> bool:
         """Return whether a query is signed with a key that is not one of the server's transfer keys."""

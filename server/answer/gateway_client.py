@@ -4,8 +4,6 @@ A gateway that cannot reach the leader closes the connection without a response.
 is safe because the leader evaluates each signature at most once.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncGenerator, Callable, Sequence

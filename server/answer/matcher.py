@@ -1,7 +1,5 @@
 """The interface between the listeners and a data plane."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol, cast
 

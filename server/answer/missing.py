@@ -7,8 +7,6 @@ so the compression pointers and the point of truncation are the same too. One ca
 This module decides only which names may share an entry. The response always comes from an ordinary lookup in `responder.py`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from lib.zonemodel import rdtype

@@ -1,7 +1,5 @@
 """Query parsing for the slow path."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Response rate limiting (RRL), which mitigates reflection attacks over UDP."""
 
-from __future__ import annotations
-
 from collections.abc import Sized
 from enum import Enum, IntEnum
 from typing import Final
@@ -39,7 +37,7 @@ class RrlAction(Enum):
     DROP = "drop"
 
 
-BucketKey = tuple[bytes, ResponseKind]
+type BucketKey = tuple[bytes, ResponseKind]
 
 
 class ResponseRateLimiter:

@@ -5,8 +5,6 @@ Any other query is parsed, validated, looked up with `server.zone.lookup` and en
 That is the only code that decides what a response contains.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache

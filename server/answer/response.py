@@ -4,8 +4,6 @@ An oversized response first loses optional RRsets. If it still does not fit, it 
 (RFC 2181 section 9).
 """
 
-from __future__ import annotations
-
 import struct
 from dataclasses import dataclass
 from enum import IntEnum

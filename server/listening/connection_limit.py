@@ -4,8 +4,6 @@ At the total or buffer limit, a connection is evicted, so neither idle nor busy 
 A connection with a running zone transfer is never evicted.
 """
 
-from __future__ import annotations
-
 import resource
 from collections import Counter, deque
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """State shared by all listeners of a server."""
 
-from __future__ import annotations
-
 from concurrent.futures import Executor, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial

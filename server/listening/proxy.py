@@ -1,7 +1,5 @@
 """Parser for PROXY protocol version 2 headers."""
 
-from __future__ import annotations
-
 import socket
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Creation and binding of listening sockets."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import socket

@@ -1,13 +1,11 @@
 """DNS over TCP (RFC 7766) and TLS (RFC 7858): framing, backpressure and idle timeouts."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl
 from collections.abc import Callable, Coroutine
 from contextlib import aclosing
-from typing import Final, cast
+from typing import Final, cast, override
 
 import structlog
 
@@ -89,6 +87,7 @@ class Connection(asyncio.Protocol):
         self._idle_timeout_s = context.limits.tcp_idle_s
         self._idle_timer: asyncio.TimerHandle | None = None
 
+    @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass.
         peer = self._transport.get_extra_info("peername")
@@ -111,6 +110,7 @@ class Connection(asyncio.Protocol):
         self._client_key = client_key(self._client[0])
         return self._context.connection_limiter.assign_client(self, self._client_key)
 
+    @override
     def connection_lost(self, exc: Exception | None) -> None:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
@@ -122,6 +122,7 @@ class Connection(asyncio.Protocol):
         if not self.closed.done():
             self.closed.set_result(None)
 
+    @override
     def data_received(self, data: bytes) -> None:
         if self._awaits_proxy and (data := self._consume_proxy_header(data)) == b"":
             self._report_buffer_size()
@@ -145,6 +146,7 @@ class Connection(asyncio.Protocol):
             self._wait_for_turn()
         self._report_buffer_size()
 
+    @override
     def eof_received(self) -> bool:
         """Keep the connection half-open until the buffered queries are answered."""
         self._at_eof = True
@@ -152,9 +154,11 @@ class Connection(asyncio.Protocol):
             self._schedule_next()
         return True
 
+    @override
     def pause_writing(self) -> None:
         self._can_write.clear()
 
+    @override
     def resume_writing(self) -> None:
         self._can_write.set()
         self._record_activity()

@@ -1,7 +1,5 @@
 """Certificate reloading and in-memory TLS sessions for DNS over TLS (RFC 7858)."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Round-robin scheduling of TCP work by client, so that more connections give a client no more time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict, deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """DNS over UDP, including rate limiting."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import Counter

@@ -1,7 +1,5 @@
 """Query and transfer counters, which `server.monitoring` exports as metrics."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final

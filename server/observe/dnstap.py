@@ -1,14 +1,12 @@
 """Export of queries and responses to a dnstap collector, using Frame Streams over a Unix socket."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 from collections import deque
 from enum import IntEnum
 from pathlib import Path
 from types import ModuleType
-from typing import Final
+from typing import Final, override
 
 import structlog
 
@@ -131,6 +129,7 @@ class DnstapSender(Observer):
         self._not_empty = asyncio.Event()
         self._sender: FrameSender | None = None
 
+    @override
     def record(self, exchange: Exchange) -> None:
         size_bytes = self._queued_bytes + exchange.size_bytes
         if self._sender is None or len(self._queue) >= _MAX_QUEUED or size_bytes > _MAX_QUEUED_BYTES:

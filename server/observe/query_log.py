@@ -1,12 +1,10 @@
 """The query observer interface and the sampled query log."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections import deque
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, override
 
 import dns.flags
 import dns.rcode
@@ -17,7 +15,7 @@ from lib.base import system
 from lib.zonemodel.presentation import format_name, format_type
 from server.protocol.wire import MalformedQueryError, Transport, read_question, read_rcode
 
-Endpoint = tuple[str, int]
+type Endpoint = tuple[str, int]
 """An IP address and a port."""
 
 
@@ -71,6 +69,7 @@ class QueryLog(Observer):
         self._queue: deque[Exchange] = deque()
         self._not_empty = asyncio.Event()
 
+    @override
     def record(self, exchange: Exchange) -> None:
         if len(self._queue) < _MAX_QUEUED:
             self._queue.append(exchange)

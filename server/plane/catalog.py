@@ -1,12 +1,10 @@
 """The native zone catalog and bulk zone loading."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from operator import add
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 import structlog
 
@@ -110,6 +108,7 @@ class NativeCatalog(Catalog):
         super().__init__()
 
     @property
+    @override
     def complete(self) -> bool:
         return self._complete
 
@@ -119,21 +118,25 @@ class NativeCatalog(Catalog):
             self.native.set_complete(complete)
             self._complete = complete
 
+    @override
     def sync_counters(self) -> None:
         out_of_zone, zones = self.native.take_query_counts()
         self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, out_of_zone, strict=True)
         for apex, counts in zones:
             self.query_counts[apex][:] = map(add, self.query_counts[apex], counts, strict=True)
 
+    @override
     def remove(self, apex: WireName) -> None:
         if counts := self.native.remove(apex):
             self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts, strict=True)
         self._weights.pop(apex, None)
         super().remove(apex)
 
+    @override
     def prepare(self, zone: Zone) -> None:
         zone.index = NativeIndex.convert(zone.index)
 
+    @override
     def _put(self, apex: WireName, zone: Zone | None, namespace: str | None = None, /) -> None:
         if zone is None:
             self.native.put(apex, None)

@@ -1,7 +1,5 @@
 """Selection of the native or Python data plane."""
 
-from __future__ import annotations
-
 import os
 from functools import cache
 from pathlib import Path

@@ -1,10 +1,8 @@
 """A zone index whose content is in native memory. Python objects are created only for the names that are read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import islice
-from typing import Final
+from itertools import batched
+from typing import Final, override
 
 from lib.zonemodel.name import WireName
 from lib.zonemodel.presentation import format_name
@@ -34,28 +32,33 @@ class NativeIndex(ZoneIndex):
             return index
         return cls(BulkZone(index.origin, len(index.sets)))._with_owners(index.sets.items())
 
+    @override
     def with_changes(self, changes: ZoneChanges) -> NativeIndex:
         return self._with_owners(self._edited_owners(changes).items())
 
     def _with_owners(self, owners: Iterable[tuple[WireName, RRsetsByType]]) -> NativeIndex:
         bulk = self.bulk
-        rest = ((owner, [(each.rdtype, each.ttl_s, each.rdatas) for each in sets.values()]) for owner, sets in owners)
+        rows = ((owner, [(each.rdtype, each.ttl_s, each.rdatas) for each in sets.values()]) for owner, sets in owners)
         try:
-            while batch := list(islice(rest, _BATCH_SIZE)):
-                bulk = bulk.with_owners(batch)
+            for batch in batched(rows, _BATCH_SIZE, strict=False):
+                bulk = bulk.with_owners(list(batch))
         except (ValueError, RuntimeError) as error:  # RuntimeError is a Rust panic.
             raise InvalidZoneError(f"cannot update the zone {format_name(self.origin)}: {error}") from error
         return NativeIndex(bulk)
 
+    @override
     def child_count(self, name: WireName) -> int | None:
         return self.bulk.child_count(name)
 
+    @override
     def has(self, name: WireName, type_: int) -> bool:
         return self.bulk.has(name, type_)
 
+    @override
     def chain_length(self, parameters: bytes) -> int:
         return self.bulk.chain_length(parameters)
 
+    @override
     def predecessor(self, parameters: bytes, name: WireName) -> WireName | None:
         return self.bulk.predecessor(parameters, name)
 
@@ -66,16 +69,19 @@ class _RRsetView(Mapping[WireName, RRsetsByType]):
     def __init__(self, bulk: BulkZone) -> None:
         self._bulk = bulk
 
+    @override
     def __getitem__(self, name: WireName) -> RRsetsByType:
         if rrsets := self._bulk.rrsets(name):
             return {type_: RRset(name, type_, ttl_s, rdatas) for type_, ttl_s, rdatas in rrsets}
         raise KeyError(name)
 
+    @override
     def __iter__(self) -> Iterator[WireName]:
         page = 0
         while (names := self._bulk.owners(None, page)) is not None:
             yield from names
             page += 1
 
+    @override
     def __len__(self) -> int:
         return self._bulk.owner_count()

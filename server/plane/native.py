@@ -1,15 +1,13 @@
 """The native rate limiter, matcher, transfer encoder and UDP listener. Requires `server._native`."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct
 from collections.abc import Iterable, Iterator
-from itertools import islice
+from itertools import batched
 from math import inf
 from operator import add
-from typing import Final
+from typing import Final, override
 
 from lib.base.datagrams import ReturnPath
 from lib.base.system import monotonic
@@ -56,22 +54,28 @@ class NativeRateLimiter(ResponseRateLimiter):
         self.exceeded = self.native
 
     @property
+    @override
     def dropped(self) -> int:
         return self.native.dropped
 
     @property
+    @override
     def slipped(self) -> int:
         return self.native.slipped
 
+    @override
     def tick(self) -> None:
         self.native.tick()
 
+    @override
     def count(self, client: str, reply: bytes) -> None:
         self.native.count(client.partition("%")[0], reply)
 
+    @override
     def is_limited(self, client: str, reply: bytes) -> bool:
         return self.native.is_limited(client.partition("%")[0], reply)
 
+    @override
     def next_action(self) -> RrlAction:
         return RrlAction.SLIP if self.native.should_slip() else RrlAction.DROP
 
@@ -103,13 +107,14 @@ _PACK_BATCH_SIZE: Final = 500
 class NativeTransferEncoder(TransferEncoder):
     """A transfer encoder that reads zones without creating Python objects."""
 
+    @override
     def encode_records(self, records: Iterable[Record], header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
         writer = MessageWriter(header, question, opt)
-        rest = iter(records)
-        while batch := list(islice(rest, _PACK_BATCH_SIZE)):
-            yield from writer.add(batch)
+        for batch in batched(records, _PACK_BATCH_SIZE, strict=False):
+            yield from writer.add(list(batch))
         yield from writer.finish()
 
+    @override
     def encode_zone(self, index: ZoneIndex, header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
         bulk, page = NativeIndex.convert(index).bulk, 0
         writer = MessageWriter(header, question, opt)
@@ -148,6 +153,7 @@ class NativeUdpListener(UdpListener):
         self._use_pktinfo = is_wildcard(address)
         self._worker: Worker | None = None
 
+    @override
     def start(self) -> None:
         self._worker = self._tables.start_worker(
             self._socket.fileno(),
@@ -159,6 +165,7 @@ class NativeUdpListener(UdpListener):
         )
         asyncio.get_running_loop().add_reader(self._worker.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
 
+    @override
     def stop(self) -> None:
         if self._worker is not None:
             asyncio.get_running_loop().remove_reader(self._worker.fileno())
@@ -168,6 +175,7 @@ class NativeUdpListener(UdpListener):
             self.sync_counters()
         self._close()
 
+    @override
     def sync_counters(self) -> None:
         if self._worker is None:
             return
@@ -185,6 +193,7 @@ class NativeUdpListener(UdpListener):
         for observer, count in zip(self._context.observers, counts.unobserved, strict=True):
             observer.dropped += count
 
+    @override
     def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
         deadline_s = monotonic() + timeout_s
         for start in range(0, limit, DEADLINE_STRIDE):
@@ -241,20 +250,25 @@ class NativePlane(PythonPlane):
         self.transfer_encoder = NativeTransferEncoder()
         self._worker_count = 0
 
+    @override
     def run_maintenance(self) -> None:
         self._native_catalog.native.collect()
 
+    @override
     def make_matcher(self, policy: AnswerPolicy) -> Matcher:
         return NativeMatcher(self._native_catalog, policy)
 
+    @override
     def make_limiter(self, config: RateLimitConfig) -> ResponseRateLimiter:
         return NativeRateLimiter(config)
 
+    @override
     def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
         self._worker_count += 1
         limiter = context.limiter.native if isinstance(context.limiter, NativeRateLimiter) else None
         return NativeUdpListener(sock, address, context, self._native_catalog.native, limiter, self._worker_count)
 
+    @override
     def make_tcp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> TcpListener:
         if context.proxies:
             return super().make_tcp_listener(sock, address, context)

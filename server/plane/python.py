@@ -1,7 +1,5 @@
 """The pure Python data plane."""
 
-from __future__ import annotations
-
 import socket
 
 from server.answer.matcher import Matcher

@@ -1,10 +1,8 @@
 """A TCP listener that leaves new connections to native code until they need an asyncio transport."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
-from typing import Final
+from typing import Final, override
 
 import structlog
 
@@ -36,6 +34,7 @@ class NativeTcpListener(TcpListener):
         self._handovers: set[asyncio.Task[None]] = set()
         self._has_timer = False
 
+    @override
     async def start(self) -> None:
         self._resume()
 
@@ -43,6 +42,7 @@ class NativeTcpListener(TcpListener):
         if self._acceptor is not None:
             self._loop.add_reader(self._acceptor.fileno(), self._poll)
 
+    @override
     async def _stop_accepting(self) -> None:
         if self._acceptor is not None:
             for _ in range(_DRAIN_BATCHES):

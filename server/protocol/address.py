@@ -1,12 +1,10 @@
 """Socket addresses and sets of IP networks."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from lib.base.address import join_host_port
 from lib.base.private import LINK_LOCAL_NETWORKS, SITE_NETWORKS
@@ -18,6 +16,7 @@ class Address(NamedTuple):
     host: str
     port: int
 
+    @override
     def __str__(self) -> str:
         return join_host_port(self.host, self.port)
 
@@ -38,6 +37,7 @@ class NetworkSet:
         """Parse IP addresses and CIDR networks. Raises ValueError."""
         return cls(_parse_network(text) for text in texts)
 
+    @override
     def __reduce__(self) -> tuple[object, ...]:
         return NetworkSet, (self._networks,)  # The cache cannot be pickled.
 
@@ -50,6 +50,7 @@ class NetworkSet:
     def __bool__(self) -> bool:
         return bool(self._networks)
 
+    @override
     def __str__(self) -> str:
         return ", ".join(map(str, self._networks)) or "none"
 

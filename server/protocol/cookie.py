@@ -1,7 +1,5 @@
 """Interoperable DNS server cookies (RFC 7873, RFC 9018)."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -4,8 +4,6 @@ The server supports NSID (RFC 5001), COOKIE (RFC 7873), edns-tcp-keepalive (RFC 
 ignores other options.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from enum import IntEnum

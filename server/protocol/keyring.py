@@ -1,7 +1,5 @@
 """Loading and reloading of TSIG keys (RFC 8945 section 6). Errors and logs never include a secret."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import re
@@ -39,7 +37,7 @@ SERVER_ALGORITHMS: Final = (TsigAlgorithm.HMAC_SHA256, TsigAlgorithm.HMAC_SHA384
 _ALGORITHMS: Final = {f"hmac-{each.hash_name}": each for each in SERVER_ALGORITHMS}
 
 
-Keyring = Mapping[WireName, TsigKey]
+type Keyring = Mapping[WireName, TsigKey]
 
 
 def read_keys(paths: Sequence[Path]) -> Keyring:

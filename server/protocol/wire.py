@@ -1,7 +1,5 @@
 """Transport and reply types, and strict parsing of query messages (RFC 1035 section 4.1, RFC 6891)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass
@@ -42,7 +40,7 @@ class DeferredReply:
     compute: Callable[[], bytes]
 
 
-Reply = bytes | DeferredReply | StreamedReply | None
+type Reply = bytes | DeferredReply | StreamedReply | None
 """The result of handling a query. None means that no response is sent."""
 
 

@@ -1,7 +1,5 @@
 """Loading and reloading of zones from master files."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

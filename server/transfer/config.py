@@ -1,12 +1,10 @@
 """Zone transfer configuration: peers, ACLs and concurrency limits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from lib.base.address import split_host_port
 from lib.zonemodel.hosted_zone import Transfer
@@ -30,6 +28,7 @@ class Peer:
     def host(self) -> str:
         return self.address.host
 
+    @override
     def __str__(self) -> str:
         return str(self.address) + (f"#{format_name(self.key)}" if self.key is not None else "")
 

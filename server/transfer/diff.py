@@ -4,8 +4,6 @@ A fingerprint is a sum of record hashes, so it is independent of order and can b
 mismatched files but does not resist deliberate collisions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from hashlib import blake2b
 from struct import Struct, error

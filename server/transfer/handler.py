@@ -3,8 +3,6 @@
 A transfer always sends a single version of the zone, even if the zone changes while it runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
@@ -384,7 +382,7 @@ _CLASS_IN: Final = 1
 _AA_FLAG: Final = 0x04
 _TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 
-QueryHandler = Callable[[bytes, str, Transport], Reply]
+type QueryHandler = Callable[[bytes, str, Transport], Reply]
 """A function that answers an ordinary, unsigned query."""
 
 

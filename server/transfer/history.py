@@ -3,8 +3,6 @@
 Each change is first added to the in-memory journal, then announced with NOTIFY, then written to disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The bounded IXFR journal, and its storage on disk."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections import deque

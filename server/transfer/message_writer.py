@@ -3,8 +3,6 @@
 Name compression is case-sensitive, so that names keep their case (RFC 5936 section 3.4).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import chain
 from struct import Struct

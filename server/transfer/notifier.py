@@ -1,7 +1,5 @@
 """Sending of NOTIFY messages (RFC 1996) at startup and whenever a serial changes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Per-zone transfer ACLs and NOTIFY targets. Invalid entries are logged and grant no access."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Concurrency limits for zone transfers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The individual records of a zone, and their storage format."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from struct import Struct, error
 from typing import Final

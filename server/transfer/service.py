@@ -1,7 +1,5 @@
 """Wiring, startup and shutdown of the zone transfer components."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Warnings about zone transfers. Clients and tenants can trigger them at will, so each has a rate limit."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from typing import Final

@@ -3,8 +3,6 @@
 Zones are replaced atomically, so a query sees exactly one version.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from operator import add
@@ -18,7 +16,7 @@ from lib.zonemodel.rrset import RRset
 from server.zone.index import parent
 from server.zone.version import Zone
 
-ZoneChangeHandler = Callable[[WireName, Zone | None, Zone | None], None]
+type ZoneChangeHandler = Callable[[WireName, Zone | None, Zone | None], None]
 """A callback that receives the apex, the old zone and the new zone. Either zone can be None."""
 
 

@@ -3,8 +3,6 @@
 The server does not sign zones or validate signatures.
 """
 
-from __future__ import annotations
-
 import hashlib
 from base64 import b32hexencode
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Wire encoding of answers, with name compression (RFC 1035 section 4.1.4)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -42,7 +40,7 @@ COMPRESSIBLE_LAYOUTS: Final = {
 AUTHORITATIVE: Final = 0x0400
 TRUNCATED: Final = 0x0200
 
-HeaderVariants = tuple[bytes, bytes, bytes, bytes]
+type HeaderVariants = tuple[bytes, bytes, bytes, bytes]
 """A response header without its ID, in four variants. Bit 0 of the index is RD, and bit 1 means OPT is present."""
 
 

@@ -4,13 +4,11 @@ It tracks empty non-terminals (RFC 8020), closest enclosers (RFC 4592 section 3.
 cuts or DNAME (RFC 2181 section 6, RFC 6672 section 2.4).
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from bisect import bisect_right, insort
 from collections.abc import Iterator, Mapping, MutableMapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from lib.base.overlay import OverlayDict
 from lib.zonemodel import rdtype
@@ -143,6 +141,7 @@ class PythonIndex(ZoneIndex):
     children: OverlayDict[WireName, int]
     chains: Mapping[bytes, list[WireName]]
 
+    @override
     def with_changes(self, changes: ZoneChanges) -> PythonIndex:
         sets, children = OverlayDict(self.sets), OverlayDict(self.children)
         chains = {key: chain.copy() for key, chain in self.chains.items() if chain}
@@ -161,16 +160,20 @@ class PythonIndex(ZoneIndex):
                 insort(chains.setdefault(key, []), owner, key=_canonical_order)
         return PythonIndex(self.origin, sets, children, chains)
 
+    @override
     def child_count(self, name: WireName) -> int | None:
         count: int | None = self.children.get(name)
         return count
 
+    @override
     def exists(self, name: WireName) -> bool:
         return self.children.get(name) is not None
 
+    @override
     def chain_length(self, parameters: bytes) -> int:
         return len(self.chains.get(parameters, ()))
 
+    @override
     def predecessor(self, parameters: bytes, name: WireName) -> WireName | None:
         chain = self.chains.get(parameters)
         return chain[_chain_position(chain, name)] if chain else None

@@ -1,7 +1,5 @@
 """The lookup algorithm of RFC 1034 section 4.3.2."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Validation that a zone must pass before it is served."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
@@ -11,7 +9,7 @@ from lib.zonemodel.presentation import format_name, format_type
 from lib.zonemodel.rrset import MAX_ANSWER_OCTETS, ZoneData, answer_octets
 from server.zone.index import RRsetsByType, ZoneChanges, ZoneIndex
 
-Rule = Callable[[ZoneIndex, WireName, RRsetsByType], str | None]
+type Rule = Callable[[ZoneIndex, WireName, RRsetsByType], str | None]
 
 _ALLOWED_WITH_CNAME: Final = frozenset({rdtype.CNAME, rdtype.RRSIG, rdtype.NSEC})
 

@@ -1,7 +1,5 @@
 """Zone versions, as the catalog serves them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from lib.zonemodel.name import WireName

@@ -3,8 +3,6 @@
 They are kept beside the zone's index, whose own RRset has all values and is what transfers and ANY queries see.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -32,7 +30,7 @@ class WeightedSet:
         return self.variants[bisect_right(self.ends, system.random() * self.ends[-1])]
 
 
-Weights = Mapping[tuple[WireName, int], WeightedSet]
+type Weights = Mapping[tuple[WireName, int], WeightedSet]
 """The weighted RRsets of a zone, by owner and type."""
 
 NO_WEIGHTS: Final[Weights] = {}

@@ -1,7 +1,5 @@
 """The parts of the comparison with PowerDNS and its operator that need neither program."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

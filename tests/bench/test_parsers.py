@@ -1,7 +1,5 @@
 """The cost of parsing hostile DNS messages, counted in executed lines of Python, including those of dnspython."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The results that the benchmarks print."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from bench import everyday, fleet, report, writes

@@ -5,8 +5,6 @@ then checks the audit logs against the chart's RBAC rules. `--short` runs only t
 and provider lifecycle tests.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -4,8 +4,6 @@ A real server is started once per process and emptied between tests. It calls th
 APIs over TLS.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import base64
@@ -54,9 +52,9 @@ MANAGER: Final = "dns-api-manager"
 SERVED: Final = "/registry/apiregistration.k8s.io/apiservices/"
 KEPT: Final = ("/registry/apiextensions.k8s.io/", SERVED)
 
-Review = Mapping[str, Any]
-AdmissionHandler = Callable[[Review], Awaitable[Any]]
-CreateHandler = Callable[[Review], Mapping[str, Any]]
+type Review = Mapping[str, Any]
+type AdmissionHandler = Callable[[Review], Awaitable[Any]]
+type CreateHandler = Callable[[Review], Mapping[str, Any]]
 
 
 @asynccontextmanager

@@ -1,7 +1,5 @@
 """Read the requests of the chart's ServiceAccounts from kube-apiserver audit logs (audit.k8s.io/v1)."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

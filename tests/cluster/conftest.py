@@ -1,7 +1,5 @@
 """Fixtures for tests that need a real control plane."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Run `dns-api` with clocks and timeouts 20 times faster, so that an hour passes in three minutes."""
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 import time

@@ -1,7 +1,5 @@
 """A complete test cluster: control plane, chart, manager, name server and fake cloud APIs."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator

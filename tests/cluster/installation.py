@@ -1,7 +1,5 @@
 """Install the rendered chart on a control plane, simulating cert-manager and the EndpointSlice controller."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

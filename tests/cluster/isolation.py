@@ -4,8 +4,6 @@
 `is_full_size`. What the tenant creates stays until the last test, which restarts the managers.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import itertools

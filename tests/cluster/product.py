@@ -4,8 +4,6 @@ The manager and name server run as local processes with the chart's arguments an
 kills the control plane.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys
@@ -35,7 +33,7 @@ MANAGER: Final = "manager-0"
 ONLY_UP: Final = frozenset({"--route53", "--cloudflare", "--external", "--rfc2136"})
 """Flags of `up` that are dropped because the chart already enables every provider."""
 
-Before = Callable[[Client], Awaitable[None]]
+type Before = Callable[[Client], Awaitable[None]]
 
 
 class ClusterProduct(Product):

@@ -1,7 +1,5 @@
 """Put the chart on a control plane, either as a Helm release or object by object."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -3,8 +3,6 @@
 Requests do not go through our own client, so tests can send objects that it cannot encode or decode.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import secrets

@@ -1,7 +1,5 @@
 """Writes fail closed while the webhook is down, and retries lose or duplicate nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import signal

@@ -1,7 +1,5 @@
 """Audit log parsing."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Connecting a cloud account from the command line, with the chart's RBAC and admission on a real control plane."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.cluster.harness import run_cluster

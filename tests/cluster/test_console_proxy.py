@@ -1,7 +1,5 @@
 """The chart's console, with its own permissions, behind a single sign-on proxy."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from functools import partial

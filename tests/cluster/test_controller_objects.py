@@ -1,7 +1,5 @@
 """A tenant with every permission in its own namespace still cannot write the objects that controllers trust."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`dns-api doctor` against the chart on a real control plane."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,7 +11,7 @@ from tests.dns_api.cli.command import Cli
 from tools.chart import NAMESPACE
 from tools.control_plane import ControlPlane
 
-Findings = dict[tuple[str, str], list[tuple[str, str]]]
+type Findings = dict[tuple[str, str], list[tuple[str, str]]]
 
 
 @pytest.fixture(scope="module")

@@ -1,7 +1,5 @@
 """The RFC 2136 and webhook providers on kube-apiserver, with the chart's RBAC rules and aggregated conversion APIs."""
 
-from __future__ import annotations
-
 import json
 from contextlib import ExitStack
 from functools import partial

@@ -1,7 +1,5 @@
 """A move from Ingresses to a shared Gateway on kube-apiserver, with the values of the production guide."""
 
-from __future__ import annotations
-
 import json
 from contextlib import ExitStack
 from pathlib import Path

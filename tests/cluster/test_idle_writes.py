@@ -1,7 +1,5 @@
 """Count an idle installation's writes in the API server audit log."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator

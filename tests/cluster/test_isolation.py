@@ -1,7 +1,5 @@
 """The tests in `isolation.py` on kube-apiserver. Without memory limits, small amounts of bulk data are enough."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Zone and endpoint lifecycles on every provider, using only the chart's RBAC permissions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

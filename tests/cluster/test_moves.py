@@ -1,7 +1,5 @@
 """Moves and restores with the chart's RBAC, admission webhook and a real garbage collector."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A secondary zone with the chart's permissions, and a name server outside the cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from pathlib import Path

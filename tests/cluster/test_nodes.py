@@ -1,7 +1,5 @@
 """The Node source on kube-apiserver, with the chart's RBAC, and a public and a private zone at Route 53."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time
@@ -34,7 +32,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 TIMEOUT_S: Final = 60
 PREFIX: Final = "external-dns.kubernetes.io/"
 NODES: Final = "/api/v1/nodes"
-Answers = dict[str, set[str]]
+type Answers = dict[str, set[str]]
 
 
 @dataclass

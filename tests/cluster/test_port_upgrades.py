@@ -1,7 +1,5 @@
 """Upgrades of the ports that UDP and TCP share. Set DNS_API_HELM_3 to a binary of Helm 3 to use that."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

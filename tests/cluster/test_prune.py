@@ -1,7 +1,5 @@
 """A bad prune of the production guide's zone at each cloud, on kube-apiserver with the chart's RBAC rules and no admission."""
 
-from __future__ import annotations
-
 import json
 import signal
 import threading

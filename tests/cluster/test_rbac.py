@@ -1,7 +1,5 @@
 """Compare the chart's RBAC rules with the audit logs of all other suites. `make test-kube` runs this last."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from pathlib import Path

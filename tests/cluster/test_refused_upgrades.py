@@ -1,7 +1,5 @@
 """Slips with Helm that would remove the way to a zone. No pods run: `tests/pods/check_self_hosted.py` checks the answers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Upgrade, roll back and reinstall a Helm release while it serves zones (docs/guides/upgrade.md)."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`dns-api restore` keeps the ownership of zones and records at Route 53 and Cloudflare."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Commands on a real API server, with the CRDs' selectable fields and without them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

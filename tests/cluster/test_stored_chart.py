@@ -3,8 +3,6 @@
 A default beside the chart's fields is harmless, because another manager or none owns it. One inside an atomic field is not.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`dns-api sync` with the chart's admission and roles on a real control plane."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The CLI and the console for users who have a built-in role in one namespace."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Iterator
@@ -29,7 +27,7 @@ from tools.polling import poll_until
 pytestmark = pytest.mark.real_process
 
 ROLES = {"owner": ("web", "admin"), "viewer": ("web", "view"), "tenant": ("shop", "edit"), "guest": ("shop", "view")}
-Users = dict[str, Cli]
+type Users = dict[str, Cli]
 
 
 @pytest.fixture(scope="module")

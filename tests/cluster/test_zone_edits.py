@@ -1,7 +1,5 @@
 """Mistaken edits of the production guide's values for Route 53, applied and rolled back with Helm on kube-apiserver."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ They use only the public APIs, with the credentials and endpoints of the SDKs' e
 adopted, never created or deleted. All of its records are deleted after each test, so it must have none to begin with.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from abc import abstractmethod

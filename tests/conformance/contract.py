@@ -1,7 +1,5 @@
 """The conformance tests that also run against the minimal provider or a provider in another process."""
 
-from __future__ import annotations
-
 import dns.rdata
 import pytest
 
@@ -14,7 +12,7 @@ from tests.lib.zonemodel.samples import EXTENDED_SAMPLES
 
 OLD, NEW, FOREIGN = "192.0.2.1", "192.0.2.2", "198.51.100.1"
 UNAVAILABLE = ("False/ProviderUnavailable", "Unknown/ProviderUnavailable")
-Sample = tuple[Object, list[str]]
+type Sample = tuple[Object, list[str]]
 """A RecordSet body and the same data in zone file syntax."""
 # Each type has an owner name, an initial value and an updated value.
 SAMPLES: dict[str, tuple[str, Sample, Sample]] = {

@@ -1,7 +1,5 @@
 """What dnsweaver writes to a zone, built from its format and without the `ownership` package."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """One driver per provider: it starts the provider's backend, and reads and edits it without the controllers."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket
@@ -48,10 +46,10 @@ from tests.product import claim
 from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S, run_server
 from tests.server.client import query_udp
 
-Object = dict[str, Any]
-RRset = set[tuple[int, str]]
+type Object = dict[str, Any]
+type RRset = set[tuple[int, str]]
 """The TTL and canonical text of each record."""
-Record = tuple[str, str, int, str]
+type Record = tuple[str, str, int, str]
 """Owner name without the trailing dot, type, TTL and RFC 1035 text."""
 TTL = 60
 

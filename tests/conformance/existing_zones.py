@@ -3,8 +3,6 @@
 DNS_API_RFC2136_SERVER and DNS_API_WEBHOOK_SERVICE select other backends, as `tests/interop/check_providers.py` does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

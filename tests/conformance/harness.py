@@ -3,8 +3,6 @@
 The API server, controllers and name server are real and share one event loop, which runs only during a call. The clouds are fakes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -40,8 +38,8 @@ from tests.support.installation import REFS, Installation, current_condition
 from tests.support.objects import new_namespace
 from tools.polling import wait_until
 
-Object = dict[str, Any]
-Records = set[tuple[str, str, str]]
+type Object = dict[str, Any]
+type Records = set[tuple[str, str, str]]
 """Owner name, type and value."""
 
 # The intruder sorts first, so it wins any tie that is broken by name.

@@ -1,7 +1,5 @@
 """The conformance harness for a provider in another process. docs/reference/provider-contract.md explains its settings."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex
@@ -35,7 +33,7 @@ MANIFESTS = os.environ.get("DNS_API_PROVIDER_MANIFESTS")
 DUMP_COMMAND = os.environ.get("DNS_API_PROVIDER_DUMP")
 QUIET_S = 0.3
 
-Content = dict[tuple[str, str], RRset]
+type Content = dict[tuple[str, str], RRset]
 """The records of a zone by owner name and type."""
 
 

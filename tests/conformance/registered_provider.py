@@ -1,7 +1,5 @@
 """The checks that test_provider_guide.py runs in a source tree where the example provider is registered."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from ipaddress import IPv4Address
 

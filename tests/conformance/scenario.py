@@ -1,7 +1,5 @@
 """One test's Zone on one provider."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from controllers.api.group import RECORD_SETS

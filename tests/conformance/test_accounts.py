@@ -1,7 +1,5 @@
 """Tests for `make test-cloud`, with the fakes in place of the services."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Deleting a ZoneClass, identity or Secret before its Zone either finishes or names the missing object."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import nullcontext

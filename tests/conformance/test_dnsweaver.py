@@ -1,7 +1,5 @@
 """A zone that is shared with dnsweaver, which owns single values. The RFC 2136 server is BIND."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator

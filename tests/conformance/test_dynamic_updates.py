@@ -1,7 +1,5 @@
 """Dynamic updates with every provider, and with a gateway that crashes or whose writes are rejected."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
@@ -160,6 +158,10 @@ def test_update_waits_until_the_zone_class_is_reconciled(harness: Harness, monke
         await checked.wait()
         return task
 
+    async def finish(task: asyncio.Task[str]) -> str:
+        async with asyncio.timeout(60):
+            return await task
+
     with ExitStack() as stack:
         with harness.manager_stopped():
             reset, ref = {"status": {"conditions": None}}, scenario.zone["spec"]["zoneClassRef"]
@@ -169,7 +171,7 @@ def test_update_waits_until_the_zone_class_is_reconciled(harness: Harness, monke
             assert scenario.send(*INITIAL) == "SERVFAIL"
             monkeypatch.setattr("controllers.apps.update.controller.PENDING_WAIT_S", 60)
             update = scenario.run(start_update())
-        assert scenario.run(asyncio.wait_for(update, 60)) == "NOERROR"
+        assert scenario.run(finish(update)) == "NOERROR"
         assert scenario.served() == [0, 1, 1]
     harness.restart_manager()  # Leaving the gateway's context untracked the queues of the new manager.
 

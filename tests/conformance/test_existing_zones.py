@@ -1,7 +1,5 @@
 """The RFC 2136 and webhook providers next to other writers, and with backends that misbehave."""
 
-from __future__ import annotations
-
 import base64
 import math
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Recording of zone history, and rollbacks, with every provider."""
 
-from __future__ import annotations
-
 import base64
 import random
 import secrets

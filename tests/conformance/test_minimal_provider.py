@@ -1,7 +1,5 @@
 """The conformance checks that a provider passes with only the required methods of `Codec` and `Backend`."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Follow docs/development/writing-a-provider.md with the example provider, in a copy of the source tree."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 The installation is `dns-api up`, or kube-apiserver under `python -m tests.cluster`.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import sys
@@ -64,7 +62,7 @@ def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessHarness
 def write_cluster_kubeconfig(admin_kubeconfig: Path, folder: Path) -> Path:
     """Return the provider's kubeconfig. The example gets only the permissions of its own RBAC rules."""
     config = yaml.safe_load(admin_kubeconfig.read_text())
-    # The test CA omits key identifiers, which the strict validation of Python 3.13 requires. The server is on loopback.
+    # The test CA omits key identifiers, which Python's strict validation requires. The server is on loopback.
     cluster = config["clusters"][0]
     cluster["cluster"] = {"server": cluster["cluster"]["server"], "insecure-skip-tls-verify": True}
     if COMMAND is None:

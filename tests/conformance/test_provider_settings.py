@@ -1,7 +1,5 @@
 """What the conformance suite accepts from the author of a provider."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

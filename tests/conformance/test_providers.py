@@ -4,8 +4,6 @@ A new provider needs a driver (see `drivers.py`), listed in `harness.py`. A new 
 Select one provider with `-k`, for example `pytest tests/conformance -m '' -k route53`. `-m ''` includes the slow tests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

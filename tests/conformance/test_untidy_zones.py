@@ -3,8 +3,6 @@
 `make test-cloud` runs this too. It then uses the account's name servers, unless DNS_API_CLOUD_SERVER names another.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

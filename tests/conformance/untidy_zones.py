@@ -4,8 +4,6 @@ The records go straight to the backend, so none of our validation sees them. doc
 source for each. Values are in the backend's own syntax, and `{domain}` stands for the zone's domain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """AdmissionReviews for every kind: valid ones, and variants with one field corrupted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

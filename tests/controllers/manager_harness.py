@@ -1,7 +1,5 @@
 """A harness in which the embedded API server calls managers' webhooks over TLS."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path

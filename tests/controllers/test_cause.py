@@ -1,7 +1,5 @@
 """Decisions follow the `cause` in a provider's result, whatever its message says."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests for the manager's admission webhook server."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for rotating the webhook certificate while requests are in flight."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -3,8 +3,6 @@
 The time limit only catches hangs. Other tests check the exact limits on work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

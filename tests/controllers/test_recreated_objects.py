@@ -1,7 +1,5 @@
 """Tests that watch filters notice a recreated object, which a relist delivers as an update at the same generation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest.mock import MagicMock

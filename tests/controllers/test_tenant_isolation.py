@@ -1,7 +1,5 @@
 """Whatever a tenant does, in any order, the answers for another tenant's names stay the same unless they were granted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

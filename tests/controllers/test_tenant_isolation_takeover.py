@@ -1,7 +1,5 @@
 """Adoption and hand-written controller objects cannot take over another Zone's data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

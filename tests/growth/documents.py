@@ -1,12 +1,10 @@
 """The ways to grow a document: each list, map and string in turn."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Any, Final
 
-Grow = Callable[[int], Any]
+type Grow = Callable[[int], Any]
 
 _STRINGS: Final = {
     "address": "10.0.0.1",

@@ -5,8 +5,6 @@ the product are therefore recompiled to report the length of whatever they loop 
 The work inside a regular expression or a native parser is not counted.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import inspect
@@ -23,7 +21,7 @@ import pytest
 ON_ONE_WORKER: Final = pytest.mark.xdist_group("growth")
 """The marker for modules that count steps. Each process that does so first spends seconds on recompiling the product."""
 
-Send = Callable[[int], Awaitable[int]]
+type Send = Callable[[int], Awaitable[int]]
 """Sends a request of the given size, and returns the length of the response."""
 
 _PACKAGES: Final = (

@@ -1,7 +1,5 @@
 """The cost of requests to every resource of the embedded API. They are the owner's, who has the widest limits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import count

@@ -1,7 +1,5 @@
 """The cost of parsing the update gateway's HTTP requests."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from contextlib import suppress
 from functools import partial

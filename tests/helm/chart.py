@@ -1,7 +1,5 @@
 """Chart values and manifest lookups shared by the chart tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 

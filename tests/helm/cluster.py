@@ -1,7 +1,5 @@
 """Run the chart's components against the embedded API server, each behind a proxy that enforces its RBAC rules."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import urllib.request

@@ -1,7 +1,5 @@
 """Combinations of chart values that cover every valid pair of settings."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Iterator, Sequence
@@ -20,7 +18,7 @@ OWN_CERTIFICATE: Final = (
     f"webhook.certManager.enabled=false,webhook.tls.secretName=own-webhook,webhook.tls.caBundle={PEM}"
 )
 ON_NODE: Final = f"{SERVER}.hostNetwork=true,{SERVER}.httpPort=8081"
-Choices = dict[str, tuple[str, ...]]
+type Choices = dict[str, tuple[str, ...]]
 COMMON: Final[Choices] = {
     "route53": ("", "providers.route53.enabled=false", "providers.route53.endpoint.conversionAPI.enabled=false"),
     "cloudflare": (
@@ -101,7 +99,7 @@ INVALID_PAIRS: Final = {
     (f"{SERVER}.port=53", ON_NODE),
     (ON_NODE, f"{TLS}.enabled=true,{TLS}.port=853"),
 }
-Pair = tuple[tuple[int, str], tuple[int, str]]
+type Pair = tuple[tuple[int, str], tuple[int, str]]
 
 
 def _pairs(row: Sequence[str]) -> set[Pair]:

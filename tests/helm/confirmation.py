@@ -1,7 +1,5 @@
 """Follow the messages of the chart's policy against removing the way to a zone, as an administrator would."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Check that rendered objects agree on references, ports, volumes and flags. See `validation` for schema checks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import PurePosixPath
@@ -22,7 +20,7 @@ _PATHS: Final = re.compile(r"=(/(?:etc|var)/[^ ]*)")
 _INJECTED: Final = "cert-manager.io/inject-ca-from"
 _BOTH: Final = ("UDP", "TCP")
 
-ObjectId = tuple[str, str, str]
+type ObjectId = tuple[str, str, str]
 
 
 def check_consistency(manifests: list[Manifest], secrets: Collection[str]) -> Iterator[str]:

@@ -1,7 +1,5 @@
 """The chart values that the production guide and the GitOps example show."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import yaml

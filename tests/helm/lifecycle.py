@@ -1,7 +1,5 @@
 """Steps that create and delete zones on every provider in a chart installation."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -18,7 +16,7 @@ from tests.dns_api.standalone.kubectl.command import Command
 from tests.support import objects
 from tools.polling import poll_until
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 RETIRED = "dns.appthrust.io/address=c0000251"
 CLOUDS = "clouds.example"

@@ -1,7 +1,5 @@
 """Load the chart's alerts and dashboards, and inject faults into metrics scraped from a healthy installation."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -3,13 +3,11 @@
 Prometheus accepts a label that no series has, and the alert or panel then silently stays empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import promql_parser as ast
 
-LabelsOf = Callable[[str], set[str]]
+type LabelsOf = Callable[[str], set[str]]
 """Returns the label names of a metric."""
 
 

@@ -1,7 +1,5 @@
 """Evaluate alerting rules and queries over made-up samples, with `promtool test rules`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile
@@ -15,10 +13,10 @@ from prometheus_client.parser import text_string_to_metric_families
 from lib.kube.objects import Manifest
 from tests.support.requirements import require
 
-Labels = frozenset[tuple[str, str]]
+type Labels = frozenset[tuple[str, str]]
 """The labels of a series. The metric's name is the label `__name__`."""
-Vector = dict[Labels, float]
-History = Mapping[Labels, str]
+type Vector = dict[Labels, float]
+type History = Mapping[Labels, str]
 """The samples of each series in promtool's notation. For example, `1+2x3 stale` is 1, 3, 5, 7 and a failed scrape."""
 
 FIRING: Final = 'ALERTS{alertstate="firing"}'

@@ -1,13 +1,11 @@
 """Compute the RBAC permissions that rendered roles grant and that API requests require."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import parse_qs, unquote, urlsplit
 
-Manifest = Mapping[str, Any]
+type Manifest = Mapping[str, Any]
 _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 _BUILTIN_ROLES: dict[tuple[str | None, str], list[Manifest]] = {
     ("kube-system", "extension-apiserver-authentication-reader"): [

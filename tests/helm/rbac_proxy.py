@@ -1,7 +1,5 @@
 """A proxy that enforces one client's RBAC permissions and records which were used."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Chart rendering and value validation."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -1,7 +1,5 @@
 """Pairwise tests of chart values: each combination renders consistent objects or is rejected."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """The opt-in console behind a single sign-on proxy."""
 
-from __future__ import annotations
-
 from tests.helm.chart import CONSOLE_GROUPS, container, render_error
 from tests.helm.rbac import granted_permissions
 from tools.chart import render

@@ -1,7 +1,5 @@
 """Generated installation files match their sources."""
 
-from __future__ import annotations
-
 import pytest
 
 from tools.chart import CHART, KUSTOMIZE, ROOT

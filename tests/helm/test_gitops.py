@@ -1,7 +1,5 @@
 """The settings that make examples/gitops safe. These tests run neither Flux nor Argo CD."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

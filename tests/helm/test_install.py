@@ -3,8 +3,6 @@
 Uses the embedded server by default. For a real one, run `python -m tests.cluster tests/helm/test_install.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

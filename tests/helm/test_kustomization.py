@@ -1,7 +1,5 @@
 """The kustomizations build, and install exactly what the chart does."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Check the chart's RBAC rules, alerts and dashboards against a running installation."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

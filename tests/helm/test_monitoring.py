@@ -1,7 +1,5 @@
 """Checks of alerts and dashboards with made-up samples. test_least_privilege.py evaluates them against real metrics."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

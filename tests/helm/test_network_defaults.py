@@ -1,7 +1,5 @@
 """Chart defaults for response rate limiting and webhook draining."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.helm.chart import container, find_object

@@ -1,7 +1,5 @@
 """Evaluate the chart's NetworkPolicies (networking.k8s.io/v1) against sample traffic."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
 from typing import Any

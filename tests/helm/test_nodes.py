@@ -1,7 +1,5 @@
 """The chart's values for the Node source, and the manager's flags that they become."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.dns_api.cli.command import run_process

@@ -1,7 +1,5 @@
 """Chart values for names, ServiceAccounts, RBAC, security contexts and the webhook failure policy."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

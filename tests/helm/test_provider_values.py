@@ -1,7 +1,5 @@
 """What the chart learns from the providers' registrations."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

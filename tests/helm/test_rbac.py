@@ -3,8 +3,6 @@
 Regenerate them with `UPDATE_GOLDEN=1 pytest tests/helm/test_rbac.py`.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The runbook covers every condition reason."""
 
-from __future__ import annotations
-
 from controllers.api.condition import Reason
 from controllers.api.endpoint import EndpointReason
 from controllers.api.record_withdrawal import WithdrawalReason

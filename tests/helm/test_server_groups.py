@@ -1,7 +1,5 @@
 """Additional groups of name servers."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.helm.chart import find_object, names, render_error

@@ -1,7 +1,5 @@
 """The opt-in update gateway."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.switches import UPDATE_URL_ANNOTATION

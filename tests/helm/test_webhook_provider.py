@@ -1,7 +1,5 @@
 """The endpoints and sidecars of the webhook provider."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.webhook.config import load_endpoints

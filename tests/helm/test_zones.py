@@ -1,7 +1,5 @@
 """The identity, ZoneClass and Zones that the `zones` values declare. tests/pods/check_one_install.py installs them."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

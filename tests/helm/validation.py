@@ -3,8 +3,6 @@
 cert-manager and Prometheus Operator kinds use minimal schemas of the fields that the chart needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Run the images that `make test-images` builds. The file name keeps these tests out of a plain pytest run."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -4,8 +4,6 @@ Each run creates a zone, changes its name servers, feeds a Knot secondary, signs
 zone from BIND, converts it and deletes a zone. Set DNS_API_SCREENSHOTS to a directory to keep a picture of each page.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -3,8 +3,6 @@
 docs/reference/diagnostics.md has the differences. The servers need port 53, so the module runs itself in a network namespace.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

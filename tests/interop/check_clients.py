@@ -1,7 +1,5 @@
 """The recipes for DHCP, routers and Terraform, with the real clients, after a move from BIND."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -3,8 +3,6 @@
 No user writes an NS, glue or DS record. The servers need port 53, so the module runs itself in a network namespace.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

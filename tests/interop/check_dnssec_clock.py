@@ -1,7 +1,5 @@
 """A signed zone under a validating Unbound, while libfaketime makes the clock of `dns-api up` wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The DS record of a signed hosted zone is maintained in a parent zone on each cloud provider."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from dns_api.operations.read.store import dnssec_status

@@ -1,7 +1,5 @@
 """Dynamic updates from certbot, lego and octodns, and a differential test against BIND."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Run the examples of the guide to DNS over TLS and HTTPS. They use fixed ports, so they get a network namespace."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -4,8 +4,6 @@ Builds external-dns in .tools unless DNS_API_EXTERNAL_DNS names a binary. The sc
 DNS_API_EXTERNAL_DNS_VERSION selects another release, or with `newest` the latest one.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -5,8 +5,6 @@ Below that are a Zone on another Knot, and a zone that dns-api knows only by its
 so the module runs itself in a network namespace.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

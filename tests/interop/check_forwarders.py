@@ -1,7 +1,5 @@
 """The documented setups of dnsmasq, Unbound and CoreDNS, with glibc as the client, in a network namespace of their own."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Follow "Move from an Ingress to a Gateway" with Traefik. The scenario runs in a network namespace."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The guide's LAN zone below a domain at Cloudflare, behind Unbound and dnsmasq, under `dns-api up` and with the chart."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """The guides' Cloudflare Tunnel with a LAN view, as a client of CoreDNS and the blackbox exporter see it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socketserver

@@ -3,8 +3,6 @@
 The servers need port 53, so the module runs itself in a network namespace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

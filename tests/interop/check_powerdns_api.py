@@ -1,7 +1,5 @@
 """The PowerDNS API over HTTPS with octoDNS, external-dns and lego, and a differential test against PowerDNS."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Run the conformance suite against real servers: over RFC 2136, and through `external-dns --webhook-server`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

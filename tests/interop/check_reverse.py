@@ -1,7 +1,5 @@
 """Automatic PTR records with dig and Kea, and compared with those of octoDNS."""
 
-from __future__ import annotations
-
 import importlib
 import json
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A second name server in another network namespace, set up with the command that `name-server add` prints."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from controllers.api.group import DNSSEC_NAMESPACE

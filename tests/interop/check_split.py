@@ -1,7 +1,5 @@
 """A validating Unbound resolves a name while a new child zone takes it over from a signed parent on the same server."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Single sign-on in Chromium, through oauth2-proxy from conda-forge and Dex built from source, and kubectl with a token."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

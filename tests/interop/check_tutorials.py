@@ -1,7 +1,5 @@
 """The tutorial steps that need a certificate authority or a real control plane."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Two `dns-api up` processes publish the same Ingress hostname on one BIND server."""
 
-from __future__ import annotations
-
 import base64
 import json
 import threading

@@ -1,7 +1,5 @@
 """Views of one domain against third-party programs: Unbound validates both, and external-dns fills the same public zone."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import uuid

@@ -1,7 +1,5 @@
 """Start Knot, Unbound and other third-party servers on loopback addresses."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Run dnsmasq, Unbound and CoreDNS on a simulated machine, and query them with glibc."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager

@@ -1,7 +1,5 @@
 """Download the Go modules that contain the CRDs of other projects."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Kea's DHCP and DHCP-DDNS servers on loopback, and a relay agent that requests leases."""
 
-from __future__ import annotations
-
 import json
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Two connected network namespaces that simulate two machines."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Pebble, an ACME certificate authority for tests."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

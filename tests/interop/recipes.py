@@ -1,7 +1,5 @@
 """Read the configurations that the guides give for DHCP servers and forwarders, and check their effect."""
 
-from __future__ import annotations
-
 import json
 import re
 

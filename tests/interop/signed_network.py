@@ -1,7 +1,5 @@
 """A private DNS root with a signed zone, a secondary and validating resolvers."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import subprocess

@@ -3,8 +3,6 @@
 One Traefik is the Ingress controller, and another one is the Gateway. Only they write the statuses that dns-api reads.
 """
 
-from __future__ import annotations
-
 import http.client
 import http.server
 import itertools

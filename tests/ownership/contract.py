@@ -3,8 +3,6 @@
 Subclass `BackendContract` and provide a `backend` fixture for a zone with no ownership records.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from lib.zonemodel.name import Fqdn

@@ -1,7 +1,5 @@
 """An in-memory ownership backend that supports failure injection and step-by-step execution."""
 
-from __future__ import annotations
-
 import contextlib
 import types
 from collections import defaultdict

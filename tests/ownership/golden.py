@@ -1,7 +1,5 @@
 """Reference snapshots built with the standard library, independently of the codec under test."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -10,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 ZONE = "example.com"
-Pair = tuple[str, str]
+type Pair = tuple[str, str]
 
 
 def b64(octets: bytes) -> str:

@@ -1,7 +1,5 @@
 """Read the legacy markers of a fake zone, alone or together with an owner's snapshot."""
 
-from __future__ import annotations
-
 from ownership.entry import Entry
 from ownership.legacy import LegacyMarker, parse_markers
 from ownership.naming import OwnerID

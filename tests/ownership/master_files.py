@@ -1,7 +1,5 @@
 """A sample master file and ownership entries for it, and a reader for the output of `dns-api ownership`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """BIND and Knot primaries that accept TSIG-signed updates on loopback, and a lossy TCP proxy."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The division of a nearly full snapshot between tenants."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for zones that dns-api shares with dnsweaver, and for partial transfers."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Tests for the examples in the ownership reference."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

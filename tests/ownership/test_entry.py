@@ -1,7 +1,5 @@
 """Tests for parsing and encoding ownership markers."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.zonemodel.name import Fqdn

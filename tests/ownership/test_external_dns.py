@@ -1,7 +1,5 @@
 """Finding the records of external-dns without knowing its settings."""
 
-from __future__ import annotations
-
 import cProfile
 
 import pytest

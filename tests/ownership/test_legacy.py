@@ -1,7 +1,5 @@
 """Tests that migration and restore never lose ownership, even when interrupted."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Decision tables of the ownership policy."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

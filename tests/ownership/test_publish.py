@@ -1,7 +1,5 @@
 """Tests that publishing loses no entries under interruption, message loss and concurrency."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for releasing and transferring an owner's entries."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for selecting the current manifest from a revision history."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for looking up record set ownership."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

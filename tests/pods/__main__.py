@@ -4,8 +4,6 @@ Builds the images, starts a cluster, runs the tests and removes the cluster. Wit
 and the next run uses it. If KIND_CLUSTER is set, the tests run on that kind cluster instead.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

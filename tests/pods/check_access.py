@@ -1,7 +1,5 @@
 """The console and the PowerDNS API as pods, which curl reaches through their Services."""
 
-from __future__ import annotations
-
 import base64
 import html
 import json

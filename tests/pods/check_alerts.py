@@ -3,8 +3,6 @@
 check_node_loss.py covers drains.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import time

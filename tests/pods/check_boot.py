@@ -1,7 +1,5 @@
 """The static name server in examples/bootstrap starts when the node cannot reach the API server."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from contextlib import contextmanager

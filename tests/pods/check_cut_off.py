@@ -1,7 +1,5 @@
 """Pods that keep running but lose a part of their network."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """The documented `kubectl exec ... dns-api doctor`, which runs within the manager's memory limit."""
 
-from __future__ import annotations
-
 import json
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Operator mistakes that must not take a zone offline."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """A new installation. The file names in this directory keep the tests out of a plain pytest run."""
 
-from __future__ import annotations
-
 import secrets
 import subprocess
 from typing import Final

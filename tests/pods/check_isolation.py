@@ -1,7 +1,5 @@
 """The tests in `tests/cluster/isolation.py` at full size, under the chart's memory limits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -3,8 +3,6 @@
 The hosted zone is resolved through CoreDNS. The other zone is on BIND, which stands for a provider that outlives the cluster.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """A node upgrade leaves all pods on one node, which is then cut off from the API server or loses its power."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import time

@@ -1,7 +1,5 @@
 """The cloud installations of docs/guides/production.md, each on a cluster without the CRDs. The clouds are fakes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from dataclasses import replace

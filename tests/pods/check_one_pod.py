@@ -1,7 +1,5 @@
 """The README's installation on a cluster without cert-manager, from the first Ingress to its removal."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

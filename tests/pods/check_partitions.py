@@ -1,7 +1,5 @@
 """A second node, which has both leaders, is partitioned and then lost while clients send queries and updates."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a user without a checkout gets from a release. `make test-release` builds it first. Route 53 is a fake."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

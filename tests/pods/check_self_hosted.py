@@ -1,7 +1,5 @@
 """The README's installation of the name servers, refused upgrades, and the secondaries and the rebuild of docs/guides/secondaries.md."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The webhook provider, with two webhooks as sidecars of the manager."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Final

@@ -3,8 +3,6 @@
 external-dns is real, and runs as pods. Cloudflare is our fake, and the LAN's router is a fake behind a sidecar.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -55,7 +53,7 @@ asyncio.run(main())
 """
 """The sidecar. Like a real webhook, it keeps no records, and finds its router through its environment."""
 
-Answers = dict[tuple[str, str], tuple[Any, ...]]
+type Answers = dict[tuple[str, str], tuple[Any, ...]]
 """The targets, TTL and any proxy setting, by view and first label."""
 
 

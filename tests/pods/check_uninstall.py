@@ -1,7 +1,5 @@
 """The last changes to the release: a host port, and `helm uninstall`."""
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import Final

@@ -1,7 +1,5 @@
 """`helm upgrade` replaces every pod while clients send queries and writes."""
 
-from __future__ import annotations
-
 import secrets
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Fixtures and steps that install the chart for a cloud provider, as the production guide describes."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The cluster that `python -m tests.pods` provides, and the Helm release in it."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

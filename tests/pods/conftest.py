@@ -1,7 +1,5 @@
 """Fixtures of the pod tests. All tests share one release."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Clients that keep sending requests while a test disturbs the cluster."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Callable, Iterator

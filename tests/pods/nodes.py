@@ -1,7 +1,5 @@
 """A second node for the tests of drains, partitions and power cuts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Final

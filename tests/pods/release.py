@@ -3,8 +3,6 @@
 The steps that download something run here. `check_release.py` runs the rest in the node's sandbox, which has no network.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tomllib

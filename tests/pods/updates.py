@@ -1,7 +1,5 @@
 """Dynamic updates with BIND's nsupdate."""
 
-from __future__ import annotations
-
 import base64
 import secrets
 import subprocess

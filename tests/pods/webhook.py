@@ -3,8 +3,6 @@
 It runs as a sidecar, so it uses only the standard library.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer

@@ -1,7 +1,5 @@
 """Count and delay the requests to the embedded API servers that run in the test's process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

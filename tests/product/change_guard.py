@@ -1,7 +1,5 @@
 """Set up a change guard, wait until it blocks a change, and confirm that change."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

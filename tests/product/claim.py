@@ -1,7 +1,5 @@
 """Build RecordSet manifests and, independently with dnspython, the DNS records that they should produce."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any

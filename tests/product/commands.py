@@ -1,7 +1,5 @@
 """Run a command or patch an object in a running product."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """An installation for each module, with a separate namespace and domain for each test."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import AsyncIterator, Iterator

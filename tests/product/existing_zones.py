@@ -1,7 +1,5 @@
 """Manifests, zone files and a webhook server for zones that exist at another server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator
@@ -16,7 +14,7 @@ from tests.helm.rbac_proxy import background_loop
 from tests.support import objects
 from tests.support.name_servers import HOST
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 
 def provider(name: str) -> Object:

@@ -3,8 +3,6 @@
 DNS queries are never retried: the answer must be correct as soon as the API reports Programmed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import aclosing, suppress
@@ -29,7 +27,7 @@ TIMEOUT_S = 60.0
 REFS = {"ZoneClass": ZONE_CLASSES, "Zone": ZONES, "RecordSet": RECORD_SETS}
 ALL_RESOURCES = (ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS, HOSTED_ZONES)
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """Invariants to check after a crash."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Sequence
 

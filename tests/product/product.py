@@ -1,7 +1,5 @@
 """Run `dns-api up` as a process that tests can kill and restart."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

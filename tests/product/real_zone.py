@@ -1,7 +1,5 @@
 """Check a name server's responses against a zone file (RFC 1034 section 4.3.2, RFC 6672, RFC 9471)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path

@@ -3,8 +3,6 @@
 tests/isolation.py activates the simulator. DNS_API_KUBE_PROGRAMS selects the control plane.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -26,7 +24,7 @@ from tests.simulator.up import SimulatedUp
 from tests.simulator.world import World, active_world
 from tools.control_plane import binary_dir
 
-Before = Callable[[Client], Awaitable[None]]
+type Before = Callable[[Client], Awaitable[None]]
 
 
 @contextmanager

@@ -1,7 +1,5 @@
 """Run `dns-api server` in a separate process."""
 
-from __future__ import annotations
-
 import json
 import sys
 import urllib.error

@@ -1,7 +1,5 @@
 """A small file system that a test can fill or make read-only, without changing the host's mounts."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """DNS answers and status conditions for hosted RecordSets."""
 
-from __future__ import annotations
-
 import dns.flags
 import dns.rcode
 import pytest

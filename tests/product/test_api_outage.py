@@ -1,7 +1,5 @@
 """A name server serves cached zones during an API server outage and catches up afterwards."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator

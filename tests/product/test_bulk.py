@@ -1,7 +1,5 @@
 """The requests of bulk work on one zone, counted in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Deleting a namespace, a Zone or the RecordSet CRD does not take records offline by accident."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Connecting an account at Route 53 or Cloudflare from the command line, without manifests."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

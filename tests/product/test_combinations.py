@@ -1,7 +1,5 @@
 """Sequences of user actions in which features of `dns-api up` meet. They use only commands and DNS."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
@@ -26,7 +24,7 @@ from tools.polling import eventually
 
 pytestmark = pytest.mark.slow
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 DOMAIN: Final = "combined.test"
 OWNER, SHOP, BLOG = "platform", "shop", "blog"

@@ -1,7 +1,5 @@
 """In a conflict, the current owner keeps the name or domain until it is deleted."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

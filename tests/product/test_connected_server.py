@@ -1,7 +1,5 @@
 """Connecting an existing primary server from the command line, without manifests."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator

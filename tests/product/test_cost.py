@@ -1,7 +1,5 @@
 """The requests and reconciles that a change costs, counted in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Hashable

@@ -1,7 +1,5 @@
 """A crash during writes loses no acknowledged change and causes no incorrect answer."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Deletion removes records from DNS before their objects disappear, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES

@@ -1,7 +1,5 @@
 """Controllers repair manual changes to the objects that they manage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """`dns-api up` answers from its snapshots before its API server starts, unless they could be out of date."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil

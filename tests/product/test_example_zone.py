@@ -1,7 +1,5 @@
 """The example zone of `make run` is created once, and is an ordinary zone from then on."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

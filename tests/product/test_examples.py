@@ -1,7 +1,5 @@
 """`dns-api up` serves every RecordSet in examples/hosted."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

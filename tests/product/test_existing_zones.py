@@ -1,7 +1,5 @@
 """The RFC 2136 and webhook providers in `dns-api up`, used from the command line as their guides describe."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """The change guard blocks large changes until they are confirmed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

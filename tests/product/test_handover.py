@@ -1,7 +1,5 @@
 """Names keep resolving while they change owner or type."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 

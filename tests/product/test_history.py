@@ -1,7 +1,5 @@
 """`dns-api zone history` and `dns-api zone rollback`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from dataclasses import replace

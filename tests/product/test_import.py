@@ -1,7 +1,5 @@
 """Zones survive import, apply and zone transfer."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The result of a command whose API server fails in the middle of its writes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3
@@ -29,7 +27,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(binary_dir() is not None, rea
 DOMAIN = "big.test"
 SIZE = 200
 WRITES_BEFORE_FAULT = 70
-Fault = Callable[[], AbstractContextManager[None]]
+type Fault = Callable[[], AbstractContextManager[None]]
 
 
 @contextmanager

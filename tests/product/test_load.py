@@ -1,7 +1,5 @@
 """Status stays consistent with DNS answers under load."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from contextlib import AsyncExitStack

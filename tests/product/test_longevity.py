@@ -1,7 +1,5 @@
 """The memory and the database of `dns-api up` level off during a simulated week of churn."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import gc

@@ -1,7 +1,5 @@
 """The name server of `dns-api up` is a process of its own, which the control plane supervises."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

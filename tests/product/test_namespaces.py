@@ -1,7 +1,5 @@
 """Grants and deletion when Zones, ZoneClasses and RecordSets are in different namespaces."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Objects can be applied and deleted in any order."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

@@ -1,7 +1,5 @@
 """Concurrent writes converge on the stored objects."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

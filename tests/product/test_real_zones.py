@@ -1,7 +1,5 @@
 """Serve and import the example zones and the real root zone."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A simulated test makes the same writes, at the same times, whichever tests ran before it in the process."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

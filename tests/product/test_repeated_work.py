@@ -1,7 +1,5 @@
 """The work that the manager repeats for each record of a bulk write and for one edit, counted in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterator

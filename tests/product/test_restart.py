@@ -1,7 +1,5 @@
 """A restart resumes pending work and does not repeat completed work."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable
@@ -27,7 +25,7 @@ MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(ef
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(40)]
 KILLS_IN_DELETION = effort(2, full=8)
 
-End = Callable[[Up], None]
+type End = Callable[[Up], None]
 ENDS = [
     pytest.param(methodcaller("stop"), id="graceful"),
     pytest.param(methodcaller("kill"), id="killed"),

@@ -3,8 +3,6 @@
 `make test-kube` runs these tests on etcd.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Failover from a RecordSet to the name server's answers, across a restart."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 

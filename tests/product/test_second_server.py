@@ -1,7 +1,5 @@
 """A name server that was added with `dns-api name-server add`. tests/interop has the same across network namespaces."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

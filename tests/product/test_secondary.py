@@ -1,7 +1,5 @@
 """A secondary of BIND is created, followed, restarted and converted with the CLI. Knot and BIND follow a catalog."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -32,7 +30,7 @@ from tools.ports import free_port
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 EXTERNAL_DNS = "external-dns.alpha.kubernetes.io"
-Dns = Callable[..., Coroutine[None, None, str]]
+type Dns = Callable[..., Coroutine[None, None, str]]
 
 
 def command_line(product: Up, namespace: str) -> Dns:

@@ -1,7 +1,5 @@
 """Status reports conflicts, hidden records and lagging name servers."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

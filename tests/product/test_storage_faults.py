@@ -1,7 +1,5 @@
 """`dns-api up` keeps answering when its disk or database fails, and says what is wrong."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """An invalid manifest is rejected with all its field errors in one response."""
 
-from __future__ import annotations
-
 import copy
 import re
 from itertools import cycle
@@ -20,7 +18,7 @@ from tests.support.objects import PROVIDER, manifest, zone
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
-InvalidCase = tuple[dict[str, Any], set[str]]
+type InvalidCase = tuple[dict[str, Any], set[str]]
 
 
 def record_set(rtype: str, body: dict[str, Any], **spec: Any) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """A public and an internal view of one domain in `dns-api up`, through the CLI, the console and DNS."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import json

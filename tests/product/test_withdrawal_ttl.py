@@ -1,7 +1,5 @@
 """Withdrawals wait for the TTL of records that are already gone, and a Zone warns before it has too many."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 

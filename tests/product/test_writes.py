@@ -1,7 +1,5 @@
 """Controllers write only the objects that change."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONE_UNITS, ZONES

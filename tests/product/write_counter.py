@@ -1,7 +1,5 @@
 """Count API writes by watching resources."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterable
@@ -13,7 +11,7 @@ from lib.kube.client import Client
 from lib.kube.discovery import Discovery
 from lib.kube.objects import ObjectKey, ResourceRef
 
-Write = tuple[str, ObjectKey]
+type Write = tuple[str, ObjectKey]
 
 
 @dataclass(frozen=True, slots=True)

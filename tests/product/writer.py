@@ -3,8 +3,6 @@
 An acknowledged write must be stored. A write without a response may or may not be stored.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field

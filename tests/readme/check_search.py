@@ -1,7 +1,5 @@
 """The ranking of the site's search, as a browser shows it. `make test-docs` builds the site first."""
 
-from __future__ import annotations
-
 import json
 from urllib.parse import urlsplit
 

@@ -3,8 +3,6 @@
 In the expected output, `...` matches any text. A command with a `# Repeat` comment is retried until it matches.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Follow the move from BIND into a cluster, with a real BIND. `dns-api up` runs the objects that the chart renders."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Follow the guides for Route 53 and Cloudflare in a shell, against moto and the Cloudflare fake."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from collections.abc import Callable, Iterator
@@ -22,7 +20,7 @@ from tests.readme.tutorials import run_up
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 TOKEN = "YOUR_API_TOKEN"
-ReadAddresses = Callable[[], set[tuple[str, str]]]
+type ReadAddresses = Callable[[], set[tuple[str, str]]]
 """Returns the name and the address of each A record at the provider."""
 
 

@@ -1,7 +1,5 @@
 """Follow "Keep zones in Git", and repeat an import beside Ingresses. No command has a terminal, as in a CI job."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

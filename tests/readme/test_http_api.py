@@ -1,7 +1,5 @@
 """The recipes for scripts in the guide to update keys."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

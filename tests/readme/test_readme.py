@@ -3,8 +3,6 @@
 tests/interop/check_tutorials.py covers the steps that need a certificate authority or a real control plane.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Check that the links, paths and commands in the documentation exist."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The output that the README shows, produced by real kubectl and Helm against `dns-api up` and a fake Route 53."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

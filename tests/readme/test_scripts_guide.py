@@ -1,7 +1,5 @@
 """The examples and the job of the guide "Use dns-api in scripts" work as printed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Follow the guide to secondaries with the installation of `make run` and a real BIND."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

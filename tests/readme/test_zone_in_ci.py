@@ -1,7 +1,5 @@
 """The script of the guide "Test a zone in CI" accepts a right zone and fails on a wrong one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

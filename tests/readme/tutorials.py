@@ -1,7 +1,5 @@
 """Start the servers that the tutorials need, and follow the tutorials in a shell."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Finds the `dns-api` commands that the product prints, and checks them with the real parser."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping

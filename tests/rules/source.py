@@ -1,7 +1,5 @@
 """Read and cache the project's source files for the convention tests."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

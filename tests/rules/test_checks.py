@@ -1,7 +1,5 @@
 """The `check_*.py` files run outside CI, so a change to a shared fixture could break them unnoticed."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

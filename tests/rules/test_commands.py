@@ -1,7 +1,5 @@
 """Every `dns-api` command in a message, a template or a runbook is one that the parser accepts."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.rules.commands import Mention, find_in_product, find_in_python, find_in_text, find_problems

@@ -1,7 +1,5 @@
 """Each controller has its own package, and only those packages register watches or patch objects."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from pathlib import Path

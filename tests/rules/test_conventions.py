@@ -1,7 +1,5 @@
 """Automated checks of coding conventions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every imported library is declared in pyproject.toml."""
 
-from __future__ import annotations
-
 import re
 import sys
 import tomllib

@@ -1,7 +1,5 @@
 """Every failure on the fault tolerance page names a test that exists and checks what is reported."""
 
-from __future__ import annotations
-
 import ast
 import re
 

@@ -1,7 +1,5 @@
 """Every command that writes more than one object has a row in the test that kills it at each of its writes."""
 
-from __future__ import annotations
-
 from dns_api.cli.main import COMMANDS
 from tests.dns_api.cli.command import load_command
 from tests.simulator.kills import ROWS

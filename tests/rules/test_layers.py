@@ -1,7 +1,5 @@
 """Import rules that the import-linter contracts in pyproject.toml do not cover."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The manifests in crds/ match the Python types."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Messages must help someone who has only the installed command or the console."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Copies of this plumbing come to disagree: one forgets UTF-16 or the size limit, and another leaves half a file.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

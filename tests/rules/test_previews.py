@@ -1,7 +1,5 @@
 """Every command that writes a Zone or a ZoneClass has a row in the test that compares previews with DNS."""
 
-from __future__ import annotations
-
 from dns_api.cli.main import COMMANDS
 from tests.dns_api.cli.command import load_command
 from tests.simulator.previews import ROWS

@@ -1,7 +1,5 @@
 """The controllers ask what a provider does (`controllers/api/traits.py`), and not what it is called."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import re
@@ -21,7 +19,7 @@ DECLARING_MODULES: Final = frozenset(
     {"controllers.api.traits", "controllers.api.group", "controllers.api.identities", "controllers.registry"}
 )
 """These modules declare the providers and their resources. Every use of their constants elsewhere is counted."""
-Namespace = dict[str, Any]
+type Namespace = dict[str, Any]
 
 
 def names_provider(value: object) -> bool:

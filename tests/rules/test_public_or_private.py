@@ -1,7 +1,5 @@
 """Only `controllers/api/zone_tree.py` decides whether a zone is public or private."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The release workflow runs only pinned actions, and the versions agree. `make test-release` runs the other steps."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import tomllib

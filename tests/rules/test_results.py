@@ -1,7 +1,5 @@
 """Every command and console page that writes has a row in the test that compares its result with DNS."""
 
-from __future__ import annotations
-
 import ast
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The shards of the slow tests together are exactly the suite."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

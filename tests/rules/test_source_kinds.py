@@ -1,7 +1,5 @@
 """Commands run without the controllers' libraries, so they have their own lists of the kinds that request hostnames."""
 
-from __future__ import annotations
-
 from controllers.api.zone_sources import SourceKind
 from controllers.apps import registry
 from dns_api.operations.backup import archive

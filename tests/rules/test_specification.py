@@ -1,7 +1,5 @@
 """Every topic on the page that maps the specification to the code names code and tests that exist."""
 
-from __future__ import annotations
-
 import re
 
 from tests.rules.source import ROOT

@@ -1,7 +1,5 @@
 """The table of support levels covers the whole product."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The layout of the test suite."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

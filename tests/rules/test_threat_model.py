@@ -1,7 +1,5 @@
 """Every promise in the threat model names a test that exists."""
 
-from __future__ import annotations
-
 import re
 
 from tests.rules.source import ROOT, TEST_REFERENCE

@@ -1,7 +1,5 @@
 """Helpers that run and query a name server on the test's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Self-signed TLS certificates for tests."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

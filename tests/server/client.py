@@ -1,7 +1,5 @@
 """A blocking DNS client, and the parser for the lookup case files."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket
@@ -27,7 +25,7 @@ from lib.base.udp import open_udp_socket
 TIMEOUT_S = 20.0
 NO_REPLY_TIMEOUT_S = 0.3
 
-Record = tuple[str, int, str, str]
+type Record = tuple[str, int, str, str]
 
 
 @dataclass(frozen=True)

@@ -5,8 +5,6 @@ It stops any previous server on 127.0.0.1:PORT and, if files are given, starts o
 directory.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -3,8 +3,6 @@
 Set DNS_TARGET=HOST:PORT to test another server, which must already serve the files in `zones/`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Write random zones and queries for a comparison with NSD, Knot and BIND."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Helpers for sending and reading EDNS options."""
 
-from __future__ import annotations
-
 import dns.edns
 import dns.message
 

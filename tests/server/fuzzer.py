@@ -3,8 +3,6 @@
 Run `python -m tests.server.fuzzer SECONDS` to fuzz and then write a minimized corpus.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import sys
@@ -61,9 +59,9 @@ DICTIONARY: Final = (
     b"\x21\x21\x00\x24",
 )
 
-Trace = Callable[[FrameType, str, object], Any]
+type Trace = Callable[[FrameType, str, object], Any]
 
-Edge = tuple[CodeType, int, int]
+type Edge = tuple[CodeType, int, int]
 """A transition between two lines of a function."""
 
 

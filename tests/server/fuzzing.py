@@ -1,7 +1,5 @@
 """A Hypothesis strategy for nearly valid queries, and the check that every response must pass."""
 
-from __future__ import annotations
-
 import struct
 
 import dns.exception

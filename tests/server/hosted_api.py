@@ -1,7 +1,5 @@
 """A fake API server for HostedZones, and builders for HostedZone objects."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

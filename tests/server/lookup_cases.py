@@ -1,7 +1,5 @@
 """The parsed lookup cases of the files in `cases`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.server.client import read_cases

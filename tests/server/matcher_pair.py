@@ -1,7 +1,5 @@
 """A Python matcher and a native matcher that serve the same zones, for differential tests."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Read the metrics of a name server."""
 
-from __future__ import annotations
-
 import urllib.request
 
 from tests.server.threaded_server import ThreadedServer

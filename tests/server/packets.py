@@ -1,7 +1,5 @@
 """Generators of random valid and corrupted queries."""
 
-from __future__ import annotations
-
 import random
 import struct
 from collections.abc import Callable

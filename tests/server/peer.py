@@ -1,7 +1,5 @@
 """Helpers that run NSD, Knot and BIND as reference servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path

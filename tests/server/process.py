@@ -1,7 +1,5 @@
 """Helpers that run the name server as a subprocess."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

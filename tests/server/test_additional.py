@@ -1,7 +1,5 @@
 """Additional addresses, minimal responses and address rotation, on both data planes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import dns.message

@@ -1,7 +1,5 @@
 """Conformance suites from RFCs and other name servers, read from the directory in DNS_API_DATA."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

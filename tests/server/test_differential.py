@@ -3,8 +3,6 @@
 Servers that are not installed, and zones that a server rejects, are skipped.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack

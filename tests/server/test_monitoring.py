@@ -1,7 +1,5 @@
 """Tests for the metrics of the name server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import dns.message

@@ -1,7 +1,5 @@
 """Tests against answers on which other name servers agree."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The question that a name server asks its peers."""
 
-from __future__ import annotations
-
 import asyncio
 
 import dns.message

@@ -1,7 +1,5 @@
 """Tests for server startup, reload and shutdown."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

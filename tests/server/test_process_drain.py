@@ -1,7 +1,5 @@
 """Tests for graceful shutdown under load."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Tests for the options of `dns-api server`."""
 
-from __future__ import annotations
-
 import errno
 import select
 import socket

@@ -1,7 +1,5 @@
 """Tests for malformed and unusual queries (RFC 1035 section 4.1, RFC 8906, RFC 9619)."""
 
-from __future__ import annotations
-
 import struct
 
 import dns.flags

@@ -1,7 +1,5 @@
 """Tests for response truncation (RFC 2181 section 9, RFC 9471, RFC 1035 section 4.2.1)."""
 
-from __future__ import annotations
-
 import dns.flags
 import dns.message
 import dns.rcode

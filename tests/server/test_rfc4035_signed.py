@@ -3,8 +3,6 @@
 The `nsec`, `nsec3` and `optout` zones under signed.test. have the same content and were signed externally.
 """
 
-from __future__ import annotations
-
 import calendar
 from functools import cache
 

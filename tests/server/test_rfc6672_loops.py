@@ -1,7 +1,5 @@
 """Tests for DNAME loops (RFC 6672 section 2.2, RFC 1034 section 3.6.2)."""
 
-from __future__ import annotations
-
 import dns.rcode
 import dns.rdatatype
 import pytest

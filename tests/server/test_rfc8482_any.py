@@ -1,7 +1,5 @@
 """Tests for minimal responses to ANY queries (RFC 8482)."""
 
-from __future__ import annotations
-
 import dns.flags
 import dns.rcode
 import dns.rdatatype

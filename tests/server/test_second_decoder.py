@@ -3,15 +3,13 @@
 The other tests use dnspython, which also parses the server's zone files, so a mistake in it could cancel out.
 """
 
-from __future__ import annotations
-
 import dnslib
 import pytest
 
 from tests.server.client import TIMEOUT_S, DnsClient, Expectation
 from tests.server.lookup_cases import CASES
 
-Record = tuple[str, int, str, str]
+type Record = tuple[str, int, str, str]
 SECTIONS = {"answer": "rr", "authority": "auth", "glue": "ar"}
 
 

@@ -4,8 +4,6 @@ The reference servers differ in which redundant proofs they include. Our answer 
 Among the matching servers, our authority section must lie between the intersection and the union of theirs.
 """
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Sequence
@@ -46,7 +44,7 @@ SIGNING_MODES: tuple[tuple[str, ...], ...] = (
 NOT_COMPARED = {"SOA", "MX", "TYPE65280"}
 MIN_PEERS = 2
 
-Row = tuple[str, int, str, str, str]
+type Row = tuple[str, int, str, str, str]
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """Cancelled UDP exchanges release their sockets on uvloop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket
@@ -19,7 +17,7 @@ from server.transfer.notifier import exchange_datagram
 
 pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
 
-Exchange = Callable[[str, int], Coroutine[None, None, object]]
+type Exchange = Callable[[str, int], Coroutine[None, None, object]]
 EXCHANGES: dict[str, Exchange] = {
     "transfer": lambda *peer: exchange_datagram(bytes(12), Address(*peer), None, 60.0),
     "probe": lambda *peer: NetworkDnsClient().query(ProbeAddress(*peer), Question("a.test", dns.rdatatype.A), 60.0),

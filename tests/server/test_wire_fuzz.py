@@ -1,7 +1,5 @@
 """Fuzz tests over real sockets: the server must answer every query, ignore other packets and not leak memory."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import re

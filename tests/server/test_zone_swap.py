@@ -1,7 +1,5 @@
 """Tests that zones are replaced atomically under load, without losing queries."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

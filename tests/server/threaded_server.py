@@ -1,7 +1,5 @@
 """Helpers that run a name server in its own thread, so that tests can use blocking sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import threading

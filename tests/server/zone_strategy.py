@@ -1,7 +1,5 @@
 """Hypothesis strategies for small zones. Few distinct labels make CNAMEs, wildcards and delegations interact."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from hypothesis import strategies as st

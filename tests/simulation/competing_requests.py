@@ -1,7 +1,5 @@
 """Let several namespaces request one hostname, grant it to them, and count the refusals."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from controllers.apps.source.routing import HEALTH_CHECK_ANNOTATION

@@ -1,7 +1,5 @@
 """Requests to the console's pages on a simulated cluster, without HTTP."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Run a parent zone with child zones, and observe the delegations between them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Many Ingresses in Route 53 zones that are in use, with the chart's settings, and meters for what they cost."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A zone with a safeguard against mass deletions, and the ways to delete and restore its records."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Request hostnames with Ingresses and routes, and read the state that is reported for each hostname."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

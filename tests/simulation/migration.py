@@ -1,7 +1,5 @@
 """A zone that external-dns has filled, for the tests of a migration."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Run a zone that moves between providers, and wait for the phases of the move."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Run, edit and rebuild a zone with ownership tracking, and read the orphans that its status reports."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

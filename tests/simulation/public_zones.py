@@ -1,7 +1,5 @@
 """Public parents, LAN children and Ingresses, for the tests of what is public and what is private."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

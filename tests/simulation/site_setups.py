@@ -1,7 +1,5 @@
 """Start a site with deletion protection, or with a reverse zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Commands that messages recommend, run as they are printed: each ends its symptom and changes nothing else."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, cast
@@ -19,7 +17,7 @@ from tests.support.advice import find_commands, follow_advice
 pytestmark = pytest.mark.slow
 
 LAN: Final = "platform/lan"
-Step = str | Callable[[TwoViews], None]
+type Step = str | Callable[[TwoViews], None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """An annotation that cannot be used freezes a hostname only where it would steer traffic."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS

@@ -1,7 +1,5 @@
 """A new internal child Zone below a public parent, which must have the same effect at every provider."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

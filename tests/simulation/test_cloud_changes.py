@@ -1,7 +1,5 @@
 """Zones at Route 53 and Cloudflare keep working when the service or another writer changes something."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final

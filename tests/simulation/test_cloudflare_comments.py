@@ -1,7 +1,5 @@
 """Comments and tags in Cloudflare's dashboard, through edits, changes of type, rollbacks and moves."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A command on one zone reads nothing of unrelated zones, and says what it would say after reading everything."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a command reports is true: it names what it hides or skips, and waits for every name server."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Commands say that the change guard will hold a change, and treat the records of a held deletion as served."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The console's pages on a simulated cluster: renaming a record, Diagnostics, and settings that are not in use."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator, Mapping
@@ -143,9 +141,14 @@ def test_unfinished_rename_keeps_both_records(site: Site, is_interrupted: bool) 
     cluster, view = site.cluster, site.public
     old = publish(view, "wwww")
     cluster.remove_managers()
+
+    async def rename_until_interrupted() -> None:
+        async with asyncio.timeout(20):
+            await rename(view, old, "www")
+
     if is_interrupted:
         with pytest.raises(TimeoutError):
-            cluster.user.run(asyncio.wait_for(rename(view, old, "www"), 20))
+            cluster.user.run(rename_until_interrupted())
     else:
         message = cluster.user.run(rename(view, old, "www"))
         assert (

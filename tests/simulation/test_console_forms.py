@@ -1,7 +1,5 @@
 """Two people have the same form of the console open, and neither erases the other's change."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The console's message about a key rollover, or about turning DNSSEC off, is pending until that has finished."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import AsyncExitStack
 

@@ -1,7 +1,5 @@
 """What the record table finds and reports, which edits show their plan first, and the rules that the command shares."""
 
-from __future__ import annotations
-
 import html
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A new key gets what its client needs, and the keys and tokens of a deleted zone can be seen and revoked."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """A typical zone of each writable provider, from its import to a rollback, with the commands and with the console."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The order of a delegation: it exists only while its zone does, in caches too, whatever crashes."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from dataclasses import replace

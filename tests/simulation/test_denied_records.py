@@ -1,7 +1,5 @@
 """A policy that denies many records delays no change of a live one, on any provider."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """A dual-stack server fails, and its backup has only an IPv4 address."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS

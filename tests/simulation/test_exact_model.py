@@ -1,7 +1,5 @@
 """The exact model must follow the standards and the guides, or generated runs would accept wrong answers."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulator.exact.checks import gaps

@@ -1,7 +1,5 @@
 """Whose Zones a name server uses to follow a CNAME."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulator.cluster import Features, run_cluster

@@ -1,7 +1,5 @@
 """Edits of a Zone's source settings, in a zone with ownership tracking, a change guard and other people's records."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

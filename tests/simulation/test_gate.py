@@ -1,7 +1,5 @@
 """With the chart's settings, a namespace cannot add its records beside those that were in the zone before."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS

@@ -1,7 +1,5 @@
 """Updates during rollouts and after the loss of a node, with two gateways."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """Generated runs, as `python -m tests.simulator` makes them."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

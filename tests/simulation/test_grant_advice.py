@@ -1,7 +1,5 @@
 """The status of a source or a Zone recommends `dns-api zone grant`, and the Zone's owner does exactly that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final

@@ -1,7 +1,5 @@
 """`dns-api zone grant`, the list of grants, and the warnings of every command that takes a grant away."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

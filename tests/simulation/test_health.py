@@ -1,7 +1,5 @@
 """Health checks of `dns-api up` while its resolver or its disk fails."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3

@@ -1,7 +1,5 @@
 """A mass deletion is held for every writer, and can be taken back without a gap in the answers."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A list calls a record Hidden while the zone publishes a delegation above it, even if the NS RecordSet is rejected."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The answers with the README's values and with those for users of k8s_gateway."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The state of a requested hostname, in Events, doctor, trace and metrics."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

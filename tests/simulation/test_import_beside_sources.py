@@ -1,7 +1,5 @@
 """A zone file and an Ingress that have the same record: the Ingress decides the answer, and the file's record follows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final

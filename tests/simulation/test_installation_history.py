@@ -1,7 +1,5 @@
 """The history has all zones, their settings, the names of sources, and the edits that were reverted at a provider."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

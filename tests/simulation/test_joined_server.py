@@ -1,7 +1,5 @@
 """A name server on another machine that is cut off from `dns-api up`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """After a rollback, the view that Helm has kept takes the sources of a public Zone that has no selector again."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.cli.console.cluster import _find_zone_problems

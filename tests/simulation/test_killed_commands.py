@@ -1,7 +1,5 @@
 """After a command is killed at any of its writes, the zones take changes, or doctor fails with advice that works."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """The life of an installation: preview namespaces, a rebuild from the same manifests, and the ways out."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

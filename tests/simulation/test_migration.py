@@ -1,7 +1,5 @@
 """The trial of a migration and `plan` predict what the manager then does with sources."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

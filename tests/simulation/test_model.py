@@ -1,7 +1,5 @@
 """The model of generated runs must reject what the documentation forbids, or those runs could not fail."""
 
-from __future__ import annotations
-
 import ast
 
 import pytest

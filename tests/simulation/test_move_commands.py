@@ -1,7 +1,5 @@
 """`zone move`, and the other commands on a zone that is moving or has moved."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """What sources, views, reverse zones, parents, history and withdrawals make of a move."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Moves that meet a blocked change, a provider that is gone, a revert or a hostile tenant."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.dns_api.cli.command import printed_restore

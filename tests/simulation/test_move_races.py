@@ -1,7 +1,5 @@
 """The core controller and the move controller at work on one zone, while the requests of one of them are slow."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any, Final

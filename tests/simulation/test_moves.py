@@ -1,7 +1,5 @@
 """Moves that are declared in a manifest, with no client that takes part."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

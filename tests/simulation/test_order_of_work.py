@@ -1,7 +1,5 @@
 """An edit waits neither for the checks after a restart, nor for the bulk of another namespace."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterator

@@ -1,7 +1,5 @@
 """A move to a Gateway and other everyday changes of sources, in a zone with the chart's settings."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.condition import ORDINARY_CHANGE_S

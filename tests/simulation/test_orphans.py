@@ -1,7 +1,5 @@
 """Ownership as users see it: refused requests and orphans after a rebuild or in a move, and problems with tracking."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import dns.message

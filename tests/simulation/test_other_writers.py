@@ -1,7 +1,5 @@
 """An import, an export and a move of a zone that external-dns, a second dns-api and an ACME client also write."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path

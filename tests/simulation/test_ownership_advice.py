@@ -1,7 +1,5 @@
 """The messages for tenants, operators and moves when ownership is why a provider does not publish a change."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

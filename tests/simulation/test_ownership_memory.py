@@ -1,7 +1,5 @@
 """The manager keeps a decoded ownership page only while a snapshot uses that page."""
 
-from __future__ import annotations
-
 import gc
 
 import pytest

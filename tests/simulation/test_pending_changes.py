@@ -1,7 +1,5 @@
 """A change that Route 53 is propagating delays its record's Programmed, and no other change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """Rollbacks in a zone that is shared with short-lived preview namespaces."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import NAMESPACES

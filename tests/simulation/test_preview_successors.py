@@ -1,7 +1,5 @@
 """The preview of a deletion shows the waiting RecordSet that then gets the name, even in a zone without relatives."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A preview shows exactly the records that all zones gain and lose, and nothing private becomes public unasked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The simulator's primary gives the same results as real servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

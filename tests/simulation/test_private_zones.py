@@ -1,7 +1,5 @@
 """A private Route 53 zone, as a view beside the public zone of its domain."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`describe` shows the Events that a provider records, although the provider reads no Zone or RecordSet."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.runtime.recorder import EVENTS

@@ -1,7 +1,5 @@
 """A name that Cloudflare proxies stays proxied, however its records are written, unless someone says otherwise."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

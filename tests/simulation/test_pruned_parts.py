@@ -1,7 +1,5 @@
 """Commands on a zone with an emptied part that is still terminating."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import ZONE_UNITS

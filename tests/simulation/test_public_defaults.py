@@ -1,7 +1,5 @@
 """With default settings, a public zone gets nothing private, and loses nothing that it has published."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

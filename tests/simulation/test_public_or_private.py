@@ -1,7 +1,5 @@
 """Each row of the rule for public and private zones, and the commands that set or depend on `spec.reachableFrom`."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Unexpected exceptions in a zone that is not edited. The table has the same for each provider during an edit."""
 
-from __future__ import annotations
-
 from unittest.mock import patch
 
 import pytest

@@ -1,7 +1,5 @@
 """A refusal frees a request from confirmations only if no live records depend on it."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION

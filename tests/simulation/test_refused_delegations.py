@@ -1,7 +1,5 @@
 """A delegation that cannot be published changes nothing in the parent, and the last working one stays."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.delegations import LABEL, child_of, delegated, generated, run_parent_site, wait_for_reason

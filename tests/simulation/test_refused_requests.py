@@ -1,7 +1,5 @@
 """A request that the provider has refused holds no name, and needs no confirmation to go."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION

@@ -1,7 +1,5 @@
 """A command reports success only if DNS answers accordingly, also when an earlier run has saved everything."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """Commands that delete or replace something check their assumptions first, and report what they left out."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

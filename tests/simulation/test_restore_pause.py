@@ -1,7 +1,5 @@
 """The pause of the controllers during `dns-api restore`, and the tokens that a restore cannot bring back."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Every command and page that writes, once with a change and once without: text, JSON, exit code and DNS agree."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

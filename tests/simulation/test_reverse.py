@@ -1,7 +1,5 @@
 """Automatic PTR records meet tenants, views, dynamic updates and the change guard. Wildcards meet included records."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from dataclasses import replace
 

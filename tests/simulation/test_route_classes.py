@@ -1,7 +1,5 @@
 """The class of a Traefik route chooses its view, as that of an Ingress does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

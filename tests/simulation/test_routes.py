@@ -1,7 +1,5 @@
 """Routes on shared Gateways, and sources about which information is missing."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

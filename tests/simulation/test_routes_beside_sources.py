@@ -1,7 +1,5 @@
 """The manifests decide whether a route or another kind of source has a hostname, and their history does not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import zip_longest
 

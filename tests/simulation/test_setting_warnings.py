@@ -1,7 +1,5 @@
 """An edit of a Zone or ZoneClass warns every writer, and doctor reports the harmful state that lasts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Several sources for one hostname: the holder decides, equal requests are live and inherit, and weights can be shared."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator

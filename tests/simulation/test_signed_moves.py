@@ -1,7 +1,5 @@
 """A signed zone keeps its keys when it moves, and no resolver can get a mix of answers that does not validate."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A source's hostname is not live, and its team or the Zone's owner follows the advice in the status."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A new child zone takes no name of its parent offline."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """A name keeps its holder, and keeps resolving, when a child zone is added or deleted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A key stays for as long as a name server that was behind can have left the key's signatures in caches."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulator import faults

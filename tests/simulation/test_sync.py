@@ -1,7 +1,5 @@
 """`dns-api sync` makes the installation equal to a directory, and touches nothing else."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from itertools import count

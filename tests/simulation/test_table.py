@@ -1,7 +1,5 @@
 """The tests that the table generates, and checks that it is complete."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import product

@@ -1,7 +1,5 @@
 """Who gets a hostname that has records already: the table of docs/reference/provider-behavior.md, and its sequences."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Trace at the other providers, and what the console's Trace page lets a tenant reach."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

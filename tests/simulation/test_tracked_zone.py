@@ -1,7 +1,5 @@
 """A tracked zone stays usable despite second clusters, damaged snapshots, restores and quotas."""
 
-from __future__ import annotations
-
 import shutil
 from base64 import b64encode
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Record sets that a BIND secondary with its default settings refuses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

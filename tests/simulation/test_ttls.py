@@ -1,7 +1,5 @@
 """The TTLs of a ZoneClass and of a provider, for each kind of writer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """What providers must get right while a Zone has two places, and when it returns to one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

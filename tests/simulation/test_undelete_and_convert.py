@@ -1,7 +1,5 @@
 """`zone undelete` returns the records that are already gone, and `zone convert` takes the primary's newest zone."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

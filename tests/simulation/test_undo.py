@@ -1,7 +1,5 @@
 """The history shows one entry for each action, and any entry can be undone alone."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

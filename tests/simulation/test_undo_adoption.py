@@ -1,7 +1,5 @@
 """Undoing an import that has adopted a zone's records leaves them at the provider as they were."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

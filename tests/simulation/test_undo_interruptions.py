@@ -1,7 +1,5 @@
 """An undo takes back the action that the user means, also after a failure and while the manager is away."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from itertools import count

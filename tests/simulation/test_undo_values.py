@@ -1,7 +1,5 @@
 """An undo reverses the values of one action, in all its zones, and keeps what others have done since."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Generated objects report outcomes at once and progress late, and nobody is misled in between."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

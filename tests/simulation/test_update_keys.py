@@ -1,7 +1,5 @@
 """Update keys do what their clients mean: how long records last, whether they are proxied, and that a revoked key stays so."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Overrides in a view that includes another Zone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

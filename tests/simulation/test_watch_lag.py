@@ -1,7 +1,5 @@
 """Late watch events cause few rejected writes and undo no change, because a reconcile sees the earlier writes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The same records reach every provider through every command, console page and source, and are served alike."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """An automatic record takes no other name from a wildcard, and any other record that does gets a warning."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

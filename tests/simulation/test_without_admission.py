@@ -1,7 +1,5 @@
 """The smallest installation has no webhook. Hostile sources and invalid objects must harm nothing there."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """`dns-api zone delete` in a zone that other namespaces write to."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulator.cluster import run_cluster

@@ -1,7 +1,5 @@
 """`dns-api restore --zone` after `zone delete`: each name returns to its tenant, and a refused request stays refused."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

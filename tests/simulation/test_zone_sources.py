@@ -1,7 +1,5 @@
 """A Zone's source filters and defaults, in a public zone at Cloudflare and a LAN view of it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

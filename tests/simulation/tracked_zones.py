@@ -1,7 +1,5 @@
 """Publish Ingresses in a zone with ownership tracking, and read its records and ownership entries."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """An installation in which a command that addresses the wrong Zone changes something that a test can see."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager

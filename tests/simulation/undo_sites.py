@@ -1,7 +1,5 @@
 """Several zones, and a user who edits them with commands and reads their history."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Each row gets a cluster of its own. In its zone `{z}`, `www` has the address 192.0.2.1. See `Site.fill` for the other fields.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Edit, delete and restore a Zone that tenants use, and let the controllers settle."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final

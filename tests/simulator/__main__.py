@@ -1,7 +1,5 @@
 """Run generated simulations: `python -m tests.simulator --count 200`, or `--seed N` to repeat one."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import os

@@ -1,7 +1,5 @@
 """The providers' servers in the simulated network. They are the conformance suite's fakes, with default intervals."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -4,8 +4,6 @@ It has an API server, managers, update gateways, two public name servers and an 
 process restarts those that end, and lists the ready name servers in EndpointSlices.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import shutil
@@ -64,7 +62,7 @@ from tests.simulator.backends import BACKENDS, ExternalBackend
 from tests.simulator.primary import FakePrimary
 from tests.simulator.world import LOOPBACK, Process, World, simulate
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 API, GATEWAY, SECOND_GATEWAY = "api", "gateway", "gateway-2"
 MANAGERS: Final = ("manager-0", "manager-1")

@@ -1,7 +1,5 @@
 """Faults that a test or a generated run can inject. Each lasts for a `with` block, or happens once."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress

@@ -1,7 +1,5 @@
 """The metadata with which a hostile tenant imitates the controllers. RBAC lets it write all of this on its own objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Killing a command at one of its writes, and the commands that are tested so. `tests/rules` requires a row for each."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Connections ignore their TLS settings and carry plain text, so that filters can read the requests.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import selectors

@@ -1,7 +1,5 @@
 """The monitor for mass deletions. It follows the guides, and reads only the objects that the API server stores."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
@@ -22,7 +20,7 @@ from tests.simulator.cluster import Cluster, Object
 BURST_S: Final = 0.2
 """Deletions that follow each other this closely are certain to be one batch."""
 _CONFIRMED: Final = "dns.appthrust.io/confirm-deletion"
-_Key = tuple[str, str]
+type _Key = tuple[str, str]
 
 
 @dataclass

@@ -1,7 +1,5 @@
 """Checks that run at every write, in all tests of the table and in generated runs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, replace
 

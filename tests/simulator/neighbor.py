@@ -1,7 +1,5 @@
 """A second installation, which writes to the same providers as a Cluster."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Every packet has a random delay, and those of one connection stay in order. Buffers are unlimited.
 """
 
-from __future__ import annotations
-
 import errno
 import heapq
 import os
@@ -24,7 +22,7 @@ from lib.base.datagrams import Request, ReturnPath
 if TYPE_CHECKING:
     from tests.simulator.world import Process, World
 
-Endpoint = tuple[str, int]
+type Endpoint = tuple[str, int]
 
 LATENCY_S: Final = (0.0001, 0.001)
 FIRST_DESCRIPTOR: Final = 1_000_000
@@ -42,7 +40,7 @@ class Packet:
     request: bytes
 
 
-PacketFilter = Callable[[Packet], bool]
+type PacketFilter = Callable[[Packet], bool]
 
 
 def _os_error(number: int) -> OSError:

@@ -1,7 +1,5 @@
 """The ways in which a record can reach DNS. All have one interface, so that each promise is written once."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from base64 import b64encode
@@ -51,7 +49,7 @@ from tests.simulator.site import (
 )
 from tests.support.gateway_move import with_listener_set
 
-Attempt = Callable[[], bool]
+type Attempt = Callable[[], bool]
 """Makes a change, and returns whether it was acknowledged."""
 
 HOSTNAMES: Final = "endpoint.dns.appthrust.io/hostnames"

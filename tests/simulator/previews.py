@@ -4,8 +4,6 @@ The rows run in order, in a world with the public Zone `public` and the view `la
 home.shop.test, a reverse zone in each view, and Ingresses.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,11 +1,10 @@
 """A primary name server in the simulated network. `tests/simulation/test_primary.py` compares it with Knot and BIND."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager, closing, suppress
 from functools import partial
+from itertools import batched
 
 import dns.flags
 import dns.message
@@ -129,10 +128,10 @@ def _transfer(zone: dns.zone.Zone, request: dns.message.Message) -> list[bytes]:
     soa = zone.find_rrset("@", RdataType.SOA)
     others = [zone.find_rrset(name, each.rdtype, each.covers) for name, each in zone.iterate_rdatasets() if each != soa]
     rrsets, messages, context = [soa, *(each for each in others if each.rdtype != RdataType.SOA), soa], [], None
-    for start in range(0, len(rrsets), RECORDS_PER_MESSAGE):
+    for batch in batched(rrsets, RECORDS_PER_MESSAGE, strict=False):
         reply = dns.message.make_response(request)
         reply.flags |= dns.flags.AA
-        reply.answer = rrsets[start : start + RECORDS_PER_MESSAGE]
+        reply.answer = list(batch)
         messages.append(reply.to_wire(max_size=65535, multi=True, tsig_ctx=context, want_shuffle=False))
         context = reply.tsig_ctx
     return messages

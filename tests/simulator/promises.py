@@ -1,7 +1,5 @@
 """What dns-api promises, each as one script that works on every path. `table.py` says where each applies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace

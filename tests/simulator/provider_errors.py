@@ -1,7 +1,5 @@
 """The ways in which each provider's server can refuse one record or one zone, while it serves the others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final
@@ -49,7 +47,7 @@ ZONE_OPERATIONS: Final = {
     "webhook": ("change",),  # One request lists all zones.
 }
 
-Refuses = Callable[[str, object], bool]
+type Refuses = Callable[[str, object], bool]
 """Decides about a request, given its operation and anything whose text has the names in it."""
 
 

@@ -1,7 +1,5 @@
 """Compare what a command's preview shows with what all zones of a cluster publish."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Some resolver may have fetched any record at the last moment at which it was ser
 DS set, DNSKEY set and signature that can be cached at one time must fit every other (RFC 6781 section 4.1).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """A domain that the platform team shares with tenants: a public Zone, and optionally an internal view of it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address
 from itertools import count
@@ -30,7 +28,7 @@ FOREIGN: Final = "legacy"
 """The name of a record that was created at the provider, without dns-api."""
 ANCHOR_ADDRESS, FOREIGN_ADDRESS, NAME_SERVER_ADDRESS = "192.0.2.1", "192.0.2.2", "192.0.2.53"
 
-Answers = set[frozenset[str]]
+type Answers = set[frozenset[str]]
 """The different answers that the servers of a view give."""
 
 

@@ -1,7 +1,5 @@
 """The table of promises and paths. Every cell is a test, unless it has a reason here why it does not apply or adds nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 
@@ -10,7 +8,7 @@ from tests.simulator.backends import BACKENDS
 from tests.simulator.paths import PATHS, SOURCES
 from tests.simulator.promises import PROMISES
 
-Cell = tuple[str, str]
+type Cell = tuple[str, str]
 """The names of a promise and of a path."""
 
 _SOURCES: Final = tuple(each.name for each in SOURCES)

@@ -1,7 +1,5 @@
 """`dns-api up` as a simulated process."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Sequence
 from contextlib import redirect_stdout

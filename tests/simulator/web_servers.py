@@ -1,7 +1,5 @@
 """Servers for health checks to look at."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing, suppress
 from typing import Final

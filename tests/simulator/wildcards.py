@@ -1,7 +1,5 @@
 """The monitor for names that lose a wildcard to an automatic record. It resolves names by itself, from published records."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -17,7 +15,7 @@ from dns_api.standalone.store.record import Event
 from tests.simulator import faults
 from tests.simulator.cluster import Cluster, Object
 
-Content = frozenset[tuple[str, str]]
+type Content = frozenset[tuple[str, str]]
 """The absolute names and the types of a zone's record sets."""
 _ADDRESS_TYPES: Final = ("A", "AAAA", "CNAME")
 

@@ -4,8 +4,6 @@ The world runs only while a test waits: in `run_until`, in a blocking DNS query 
 whenever no process has work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import importlib

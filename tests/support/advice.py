@@ -1,7 +1,5 @@
 """Reads the product's advice as a user would."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The files in tests/data, and the zones that several suites read. See docs/development/test-data.md."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Final
 

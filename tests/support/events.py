@@ -1,7 +1,5 @@
 """Selecting Events as `kubectl describe` does. An Event that lacks the UID of its object is never shown."""
 
-from __future__ import annotations
-
 from tests.support.objects import Object
 
 

@@ -1,7 +1,5 @@
 """A team's move from Ingresses to a shared Gateway at Route 53, for the simulator and for kube-apiserver."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass, field
@@ -11,8 +9,8 @@ from lib.base.timestamp import format_now
 from tests.controllers.providers.route53.fake.route53 import Route53
 from tests.support.objects import new_namespace
 
-Object = dict[str, Any]
-Answers = dict[str, set[tuple[str, str]]]
+type Object = dict[str, Any]
+type Answers = dict[str, set[tuple[str, str]]]
 """The set identifier and address of each A record, by hostname."""
 
 GATEWAY_API: Final = "gateway.networking.k8s.io/v1"

@@ -7,8 +7,6 @@
 The harness of a controller package is a subclass that adds its fake backend and its own objects.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import AsyncExitStack, suppress

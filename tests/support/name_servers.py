@@ -1,7 +1,5 @@
 """Run BIND, Knot and NSD for a test, with all their files in one folder."""
 
-from __future__ import annotations
-
 import base64
 import os
 import signal

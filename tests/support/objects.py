@@ -3,8 +3,6 @@
 `spec` adds or replaces fields of the spec. Remaining keyword arguments are metadata, such as `namespace` or `labels`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 
@@ -13,8 +11,8 @@ from controllers.api.record_withdrawal import ADDRESS_LABEL, address_label
 from dns_api.operations.output.manifests import dump_yaml
 from lib.kube.objects import ResourceRef
 
-Object = dict[str, Any]
-Fields = Mapping[str, Any]
+type Object = dict[str, Any]
+type Fields = Mapping[str, Any]
 
 
 def provider_ref(name: str) -> dict[str, str]:

@@ -1,7 +1,5 @@
 """A repository that `dns-api sync` manages, and the pull requests that every installation must live through."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

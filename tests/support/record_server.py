@@ -1,7 +1,5 @@
 """A name server for the fakes of DNS services, which answers from a list of records that can change at any time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
@@ -13,7 +11,7 @@ import dns.rcode
 import dns.rdatatype
 import dns.rrset
 
-Record = tuple[str, str, int, str]
+type Record = tuple[str, str, int, str]
 """Owner name without the trailing dot, type, TTL and RFC 1035 text."""
 
 

@@ -5,8 +5,6 @@ program that is not on PATH or that a shell starts, and use the `requires` marke
 `.ci/run` sets DNS_API_REQUIRE_ALL=1, which turns these skips into failures.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

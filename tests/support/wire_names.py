@@ -1,7 +1,5 @@
 """Names with arbitrary octets, which the product only reads from the wire."""
 
-from __future__ import annotations
-
 from lib.zonemodel.name import WireName
 
 

@@ -1,7 +1,5 @@
 """Tests and benchmarks start copies of the daemons that AppArmor confines."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

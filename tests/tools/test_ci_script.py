@@ -1,7 +1,5 @@
 """Tests for `.ci/run`, with a `make` that only prints summaries."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

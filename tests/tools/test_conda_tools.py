@@ -1,7 +1,5 @@
 """`make tools` downloads only what is missing and honors DNS_API_TOOLS."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """Tests for the list of expensive modules at the end of a test run."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

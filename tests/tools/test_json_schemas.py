@@ -1,7 +1,5 @@
 """The published JSON Schemas accept the examples and catch mistakes offline."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

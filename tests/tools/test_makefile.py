@@ -1,7 +1,5 @@
 """The Makefile's handling of the environment and the data directory. A script stands in for the downloads."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A test whose program or data is missing is skipped and reported, but fails in CI."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

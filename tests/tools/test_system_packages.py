@@ -1,7 +1,5 @@
 """`tools/system-packages` installs missing packages without starting their services."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The manager and `dns-api doctor` query the name servers that the scenario declar
 developer's network, those addresses can belong to real machines.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The CRDs and the Providers' schemas are generated from the models, so a field in them is one that a model reads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -13,7 +11,7 @@ import yaml
 
 from controllers.manifests import manifests
 
-Node = Mapping[str, Any]
+type Node = Mapping[str, Any]
 
 PAYLOADS = {
     "ZoneClass.spec.parameters": "zoneClass.parameters",

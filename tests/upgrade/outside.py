@@ -1,7 +1,5 @@
 """The DNS services that outlive an installation: both cloud fakes, and a BIND primary on the LAN."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The versions that an installation must be able to upgrade from, unpacked from the Git history."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

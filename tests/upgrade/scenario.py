@@ -1,7 +1,5 @@
 """What an installation contains before an upgrade, and what must be true afterward."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A deletion that the latest release has blocked stays blocked after the upgrade, and can then be taken back."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES

@@ -1,7 +1,5 @@
 """Upgrade a Helm release of the previous version on a real control plane (docs/guides/upgrade.md)."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

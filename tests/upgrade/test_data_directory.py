@@ -1,7 +1,5 @@
 """Start this version on a data directory that an earlier release wrote, or restore that release's backup."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Sequence

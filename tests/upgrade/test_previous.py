@@ -1,7 +1,5 @@
 """Which versions the upgrade tests start from."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What must hold between this version and each earlier release, without starting either."""
 
-from __future__ import annotations
-
 import copy
 import tomllib
 from pathlib import Path

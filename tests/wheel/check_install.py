@@ -1,7 +1,5 @@
 """Install the wheel in dist/ as a user would, and run it. Needs a package index, so only `make test-wheel` runs this."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

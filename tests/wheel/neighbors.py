@@ -1,7 +1,5 @@
 """Modules that have the names of our source packages."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.rules.source import PACKAGES

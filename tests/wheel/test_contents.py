@@ -1,7 +1,5 @@
 """The wheel has exactly the current sources, under one name. `make test-wheel` also covers the Rust extension."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -9,8 +9,6 @@ for one target. The estimate always includes the further passes that a lost targ
 would stop getting updates just when one of its Gateways fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final

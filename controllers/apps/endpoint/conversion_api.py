@@ -8,8 +8,6 @@ handlers accept only requests with the front proxy's client certificate. They re
 proxy's configuration has been read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -253,7 +251,7 @@ def aggregated_list(apis: Iterable[ConversionApi]) -> dict[str, Any]:
 
 
 AGGREGATED_DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
-Handler = Callable[[web.Request], Awaitable[web.Response]]
+type Handler = Callable[[web.Request], Awaitable[web.Response]]
 
 
 class AggregatedApi:

@@ -4,8 +4,6 @@ When an API is unavailable, all hostnames share one backoff for that API. Otherw
 own request to time out.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Iterable, Mapping
@@ -62,7 +60,7 @@ class EndpointFailure:
     """The advice for the source's team, if it is more specific than the usual advice for the reason."""
 
 
-EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure
+type EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure
 
 
 def parse_response(request: ConversionSpec, obj: Mapping[str, Any]) -> EndpointConversionResult:

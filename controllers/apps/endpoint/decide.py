@@ -1,7 +1,5 @@
 """Decide which RecordSets a hostname should have. The controller applies the result, and `dns-api plan` shows it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.apps.endpoint.inputs import HostnameInputs

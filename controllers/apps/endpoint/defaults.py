@@ -1,7 +1,5 @@
 """Apply a Zone's `spec.sources.defaults`, such as a TTL, to the hostnames that sources request in that Zone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType

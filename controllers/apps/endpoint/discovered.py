@@ -5,8 +5,6 @@ Tunnel. The EndpointRecordSet has the tunnel as its target, and records 10.0.0.5
 An internal Zone with `spec.sources.ignoreTargetAnnotations` publishes 10.0.0.5 instead of the tunnel.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

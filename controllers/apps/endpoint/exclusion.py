@@ -5,8 +5,6 @@ HTTPS or SVCB records. `spec.sources.excludeNetworks` applies to all three. That
 host names, in the targets and in records such as MX and SRV.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final

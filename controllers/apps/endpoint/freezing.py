@@ -15,8 +15,6 @@ This is decided before the RecordSet is deleted, because Kubernetes cannot cance
 needs no write to DNS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
@@ -50,7 +48,7 @@ class FrozenRecordSet:
     endpoints: frozenset[ObjectKey]
 
 
-Annotations = Mapping[str, str | None]
+type Annotations = Mapping[str, str | None]
 """A patch of a RecordSet's annotations. The value None removes an annotation."""
 
 

@@ -4,8 +4,6 @@
 RecordSets are deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Read from the informer caches the objects that determine the RecordSets of one hostname."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile

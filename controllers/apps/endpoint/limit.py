@@ -8,8 +8,6 @@ counts as 5,000 hostnames, which is the default limit. A further hostname in the
 TooManyHostnames, until the namespace requests less.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence

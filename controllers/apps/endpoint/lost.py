@@ -9,8 +9,6 @@ keeps the origin for `blue` in the EndpointRecordSet, and sets its `lostAt`. A Z
 switches to `green` at once. A Zone that selects only `blue` keeps the address of `blue` until the grace period ends.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

@@ -9,8 +9,6 @@ selector for an Ingress, the EndpointRecordSet has no result for that selector. 
 NO, the Ingress would count as left out although it may have the label.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

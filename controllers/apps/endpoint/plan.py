@@ -11,8 +11,6 @@ This module also decides when a hostname has finished moving between Zones. If t
 new RecordSet is Programmed, and resolvers get from the parent to the child.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
@@ -210,7 +208,7 @@ class HostnamePlan:
         return next((replace(each, is_partial=True) for kind, each in self.refused.items() if kind in requested), None)
 
 
-Plans = Sequence[HostnamePlan]
+type Plans = Sequence[HostnamePlan]
 """The plans of one hostname, with one plan for each Zone that publishes the hostname.
 
 If no Zone does, there is a single failed plan without a Zone. If no source lists the hostname, there is no plan.

@@ -6,8 +6,6 @@ module converts the hostname for each provider, with and without aliases, and pi
 express exactly, such as a CNAME.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 
@@ -23,7 +21,7 @@ from controllers.apps.endpoint.plan import EndpointConversionRequest, build_requ
 from controllers.apps.endpoint.routing import has_own_options
 from controllers.apps.endpoint.selection import Placement
 
-Converter = Callable[[EndpointConversionRequest], Awaitable[EndpointConversionResult]]
+type Converter = Callable[[EndpointConversionRequest], Awaitable[EndpointConversionResult]]
 
 
 async def convert_for_all_places(

@@ -10,8 +10,6 @@ A default decides only about what is new. Two defaults need to know what is not 
 Neither rule is part of a Zone's source settings, so neither freezes a name, nor deletes one that is frozen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property

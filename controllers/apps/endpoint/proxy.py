@@ -1,7 +1,5 @@
 """Pass on to the provider what it needs to know about a hostname's sources to choose a proxy setting. No I/O."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.condition import ConditionType, is_condition_true

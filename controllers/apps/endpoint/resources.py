@@ -1,7 +1,5 @@
 """CRD definitions, admission validation and APIService manifests for the endpoint API group."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Set
 from typing import Any, Final
 

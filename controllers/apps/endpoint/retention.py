@@ -14,8 +14,6 @@ Only in the second case is the RecordSet also *unwanted*: no source lists the ho
 sources that do, or refuses all of their records as new literal types.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

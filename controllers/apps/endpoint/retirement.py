@@ -7,8 +7,6 @@ address has left DNS, so that an operator knows when the address can be released
 The endpoint controller only creates RecordWithdrawals. It never updates or deletes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

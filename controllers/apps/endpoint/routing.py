@@ -6,8 +6,6 @@ once for each set, as if the set were a plain endpoint, and returns an A record 
 of each type, which here gives one A RecordSet with two weighted members.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 
@@ -25,7 +23,7 @@ from controllers.api.endpoint import (
 from controllers.api.routing import MAX_MEMBERS, ROUTING, dump_compact, parse_health_check
 from lib.zonemodel.records import RecordType
 
-_Converted = tuple[RoutingSet, Fragment]
+type _Converted = tuple[RoutingSet, Fragment]
 
 
 class _RoutingError(ValueError):

@@ -6,8 +6,6 @@ the internal Zone gets plain records instead of failing. Likewise, an invalid an
 Zones whose provider would act on that annotation.
 """
 
-from __future__ import annotations
-
 from controllers.api.endpoint import MAX_TARGETS, EndpointRouting, HostnameSpec, RoutingSet, TargetType
 from controllers.api.proxy import has_no_proxy, is_tunnel
 from controllers.api.traits import SettingScope, traits_of

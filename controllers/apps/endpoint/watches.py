@@ -1,7 +1,5 @@
 """Map each watch event to the hostnames that the endpoint controller must reconcile."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final

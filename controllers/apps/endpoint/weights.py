@@ -10,8 +10,6 @@ health check and backup. The published form stays for as long as any namespace r
 health check, the member of `shop` is left out, although `shop` is the holder.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -43,9 +41,9 @@ from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordType
 
 _MEMBER_FIELDS: Final = ("weight", "values")
-Pause = Callable[[], Awaitable[None]]
+type Pause = Callable[[], Awaitable[None]]
 """Lets other tasks use the event loop."""
-_Form = frozenset[tuple[bool, str]]
+type _Form = frozenset[tuple[bool, str]]
 
 
 @dataclass(frozen=True, slots=True)

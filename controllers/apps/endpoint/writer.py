@@ -1,7 +1,5 @@
 """Create, update and delete a hostname's RecordSets, as a `Decision` requires."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace

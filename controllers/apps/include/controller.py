@@ -1,7 +1,5 @@
 """The controller that keeps a Zone's copies of included records and its stand-ins up to date, keyed by that Zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from enum import Enum, auto

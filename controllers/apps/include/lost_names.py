@@ -4,8 +4,6 @@ Suppose that `_dmarc.mail TXT` is applied with kubectl beside `* A`. The record 
 its address. Commands ask before that, with the same function.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 The copies are ordinary RecordSets, so history, the change guard, signing and backups need no special case for them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

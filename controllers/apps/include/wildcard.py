@@ -6,8 +6,6 @@ a view all included ones. Stand-ins are published before their cause and deleted
 `controllers.derived.clearance` describes.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The controller that keeps automatic PTR records up to date, keyed by the reverse Zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The address records of forward zones by reverse name. An update reads only the ZoneUnit parts that have changed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_address

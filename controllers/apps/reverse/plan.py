@@ -5,8 +5,6 @@ only state: it keeps the address with its tenant and its forward Zone, and the c
 the records that the grants of the reverse Zone would let them write themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial

@@ -8,8 +8,6 @@ EndpointRecordSet may be deleted before the route has been read. The backlog sho
 may still be requested, so the records are not deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 

@@ -5,8 +5,6 @@ The core controller would publish only 10 PTR records. But the 90 rejected Recor
 up the ResourceQuota of the Zone's namespace. So the controllers that derive records count them before they write.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Mapping
 
@@ -14,7 +12,7 @@ from controllers.api.grants import GrantLimits, grant_limits
 from controllers.api.zone import Zone
 from lib.kube.objects import ObjectKey, ObjectMeta
 
-NamespaceLookup = Callable[[ObjectKey], ObjectMeta | None]
+type NamespaceLookup = Callable[[ObjectKey], ObjectMeta | None]
 
 
 class DerivedBudget:

@@ -1,7 +1,5 @@
 """The dependencies that the manager passes to the controllers in `apps/`, which must not import core controllers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -147,7 +145,7 @@ class AppContext:
         return {unit.spec.zone.domain_name: key for key in self.zones.undecodable for unit in self.units_of(key)[:1]}
 
 
-ControllerFactory = Callable[[], AbstractContextManager[Sequence[Controller[Any]]]]
+type ControllerFactory = Callable[[], AbstractContextManager[Sequence[Controller[Any]]]]
 """A context manager factory that yields the controllers for one leader term and removes their watches on exit."""
 
 

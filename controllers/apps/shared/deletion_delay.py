@@ -5,8 +5,6 @@ may disappear a moment before the route's appears. Without the delay, the record
 again, and another namespace could take the hostname in between.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

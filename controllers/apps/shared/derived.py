@@ -1,7 +1,5 @@
 """Helpers for the controllers that write derived records: the records that a view includes, and PTR records."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

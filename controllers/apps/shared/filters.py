@@ -1,7 +1,5 @@
 """Convert the label selectors of manifests from and to the syntax of `kubectl --selector`."""
 
-from __future__ import annotations
-
 from controllers.api.meta import LabelSelector, SelectorOperator, SelectorRequirement
 from lib.kube.selector import parse_label_selector
 

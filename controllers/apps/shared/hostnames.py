@@ -4,8 +4,6 @@ A source controller skips a hostname that it cannot publish or update, for examp
 the EndpointRecordSet lets the endpoint controller report that hostname in the status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Annotated, Final, Literal

@@ -1,7 +1,5 @@
 """The names of generated objects."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import Final
 

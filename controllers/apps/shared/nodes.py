@@ -1,7 +1,5 @@
 """The operator's settings for the names of Nodes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.api.meta import LabelSelector

@@ -8,8 +8,6 @@ traffic to the wrong place. Suppose that an Ingress publishes `www.example.com`:
 - With `cloudflare-proxied: maybe`, the records are frozen only in Zones at Cloudflare.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The source for the DNSEndpoint kind of external-dns."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ both hostnames go live, the Ingress gets one `HostnameLive` Event that names bot
 gets an Event about `api`, which is repeated every 30 minutes while the problem lasts.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -30,7 +28,7 @@ MAX_PROBLEMS: Final = 5
 """The limit on Events about one source object's problems. Hostnames with the same problem share one Event."""
 MAX_LISTED_HOSTNAMES: Final = 5
 
-States = Mapping[str, Publication]
+type States = Mapping[str, Publication]
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +48,7 @@ _BLOCKED: Final = _StateEvent(
     "Ask the operator to follow the runbook for DnsApiCannotWrite.",
 )
 
-_Sent = dict[_StateEvent, float]
+type _Sent = dict[_StateEvent, float]
 """The Events already recorded on one source object, each with the monotonic time at which it was last recorded."""
 
 

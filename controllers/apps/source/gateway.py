@@ -1,7 +1,5 @@
 """The Gateway API sources. Each route has an EndpointRecordSet in its own namespace, like an Ingress."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial

@@ -16,13 +16,11 @@ instead of `blue`. `www` keeps the address of `blue` until `green` has accepted 
 most five minutes. `grace.py` runs the timers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from enum import IntEnum
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.endpoint import (
     MAX_HOSTNAMES,
@@ -237,6 +235,7 @@ class ParentRef:
     def is_supported(self) -> bool:
         return self.group == GATEWAY_API_GROUP and self.kind in (GATEWAYS.kind, LISTENER_SETS.kind)
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind} {self.key}"
 

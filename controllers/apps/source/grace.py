@@ -12,8 +12,6 @@ The origin of kept targets gets the field `lostAt`. With that field, the endpoin
 or source as soon as one serves the hostname, as `controllers/apps/endpoint/lost.py` describes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -27,7 +25,7 @@ from controllers.apps.source.plan import DesiredHostname, LossKind, LostParent, 
 from controllers.apps.source.zones import SourceZones
 from lib.base.private import is_private_target
 
-Timers = dict[tuple[str, ParentKey], float]
+type Timers = dict[tuple[str, ParentKey], float]
 """The monotonic time at which each grace period of a source object began, by hostname and by parent of the route."""
 
 _WHOLE_SOURCE: Final[ParentKey] = (None, None)

@@ -10,8 +10,6 @@ LoadBalancer Service in `edge` whose selector includes `istio: ingressgateway`. 
 get no address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -72,7 +70,7 @@ _AMBIGUOUS: Final = Targets(
 )
 _TOO_MANY: Final = Targets(errors=("Too many addresses would have to be merged. Set the target annotation",))
 
-Selector = frozenset[tuple[str, str]]
+type Selector = frozenset[tuple[str, str]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,8 +9,6 @@ A kubelet can annotate its own Node, so the hostnames in annotations are not tru
 - Neither can publish `www.example.com`, `nodes.example.com` or `*.nodes.example.com`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final

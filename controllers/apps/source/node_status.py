@@ -1,7 +1,5 @@
 """Read what a Node's status means for DNS. The Node source and NodePort Services use the same rules."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ request with the hostnames that are already published, and writes the object's E
 parses targets, which are the IP addresses or the hostname that a name should point to.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
@@ -112,8 +110,8 @@ def load_balancer_targets(obj: Mapping[str, Any]) -> Targets:
     )
 
 
-AllAnnotations = Mapping[str, str] | None
-Selectable = Mapping[str, Mapping[str, str] | None]
+type AllAnnotations = Mapping[str, str] | None
+type Selectable = Mapping[str, Mapping[str, str] | None]
 """The labels and annotations that a Zone's selectors can match for one source object.
 
 The keys are `LABELS` and `ANNOTATIONS` for the object's own metadata, and `namespace/name` for the labels of each

@@ -5,8 +5,6 @@ Suppose that the namespace changes from `old` to `new`. Each Node gets a second 
 the records stay as they are, and the Node's Events report the problem.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from controllers.api.endpoint import EndpointReason, EndpointRecordSet

@@ -1,7 +1,5 @@
 """Parse the annotations that give a source object a health check, or make it a member of a routing policy."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final

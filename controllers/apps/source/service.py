@@ -4,8 +4,6 @@ Each source is enabled separately. They share one controller and one EndpointRec
 Service keeps its records when its type changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum

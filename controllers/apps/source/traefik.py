@@ -3,8 +3,6 @@
 These kinds have no status, so their targets come from the `target` annotation, or else from a Zone's default.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace

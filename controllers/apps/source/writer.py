@@ -5,8 +5,6 @@ the namespace that the operator has chosen. Labels identify the owner. An Endpoi
 but not these labels is never changed or deleted.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence

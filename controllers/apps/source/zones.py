@@ -5,8 +5,6 @@ objects. So the source controller matches the Zones' selectors against the objec
 the results in the EndpointRecordSet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """The reconcile loop that applies queued updates, rolls back unfinished ones and expires challenge records."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

@@ -3,15 +3,13 @@
 The protocol has no RFC. Clients follow Dyn's "Remote Access API" pages, "Perform Update" and "Return Codes".
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_interface
-from typing import Final
+from typing import Final, override
 
 from dns.rcode import Rcode
 from dns.rdataclass import ANY, IN
@@ -23,7 +21,7 @@ from controllers.apps.update.plan import EMPTY
 from controllers.apps.update.view import ZoneView
 from lib.zonemodel.name import Fqdn, relative_to, validate_host_name
 
-Address = IPv4Address | IPv6Address
+type Address = IPv4Address | IPv6Address
 MAX_HOSTNAMES: Final = 20
 MAX_ADDRESSES: Final = 16
 _ADDRESS_PARAMETER: Final = re.compile(r"(my|wan)?_?(ip(v?[46])?_?(addr|address)?|addr|address)")
@@ -83,6 +81,7 @@ class HostResult:
     code: Code
     addresses: tuple[Address, ...] = ()
 
+    @override
     def __str__(self) -> str:
         return f"{self.code} {','.join(map(str, self.addresses))}".rstrip()
 

@@ -1,7 +1,5 @@
 """The gateway's HTTP listener, for dyndns2 and the PowerDNS API."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from base64 import b64encode

@@ -4,8 +4,6 @@ A key that is re-created while no gateway runs loses its replay log, so signatur
 That misses a client whose clock is ahead. The latest such time of each key name is therefore stored on a Lease.
 """
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from typing import Final

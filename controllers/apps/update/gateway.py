@@ -1,7 +1,5 @@
 """The gateway's request handler: updates, and the queries and zone transfers that update clients need."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, Callable, Iterable
@@ -87,7 +85,8 @@ class UpdateGateway:
         if not self.ready.is_set():
             return
         try:
-            await asyncio.wait_for(self._keys.save_results(), BRIEF_WAIT_S)
+            async with asyncio.timeout(BRIEF_WAIT_S):
+                await self._keys.save_results()
         except (KubeError, TimeoutError) as error:
             self._log.warning("cannot store the results of the latest updates", error=repr(error))
 

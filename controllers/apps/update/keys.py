@@ -1,7 +1,5 @@
 """Authentication, rate limits, replay logs and status of UpdateKeys."""
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import math

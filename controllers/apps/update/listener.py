@@ -1,13 +1,11 @@
 """The UDP and TCP listener of a gateway that runs in its own process."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import aclosing, asynccontextmanager, closing, suppress
-from typing import Any, Final, Protocol, cast
+from typing import Any, Final, Protocol, cast, override
 
 from controllers.apps.update.timing import TIMEOUT_S
 from lib.base.remote_client import client_key, limit_kernel_buffers
@@ -45,9 +43,11 @@ class _Listener(asyncio.DatagramProtocol):
         self.connections: set[asyncio.Task[None]] = set()
         self.is_draining = False
 
+    @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
 
+    @override
     def datagram_received(self, data: bytes, addr: Any) -> None:
         if len(self.datagrams) < MAX_REQUESTS and not self.is_draining:
             _start(self.datagrams, self._answer_datagram(data, addr))

@@ -4,8 +4,6 @@
 the TTLs that RFC 2136 requires a server to check.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The text of the comments is the RecordSet's description, which the CLI and the c
 annotation of its own. It applies only while it matches the records and the description, so other writers can ignore it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -25,7 +23,7 @@ class Comment(NamedTuple):
     modified_at: int = 0
 
 
-Comments = tuple[Comment, ...]
+type Comments = tuple[Comment, ...]
 
 
 class Notes(NamedTuple):

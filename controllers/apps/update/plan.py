@@ -1,7 +1,5 @@
 """Prerequisites and update operations (RFC 2136 sections 3.2 and 3.4), without I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -67,12 +65,12 @@ class Content:
 
 
 EMPTY: Final = Content()
-RRsetKey = tuple[str, int]
-Changes = dict[RRsetKey, Content]
+type RRsetKey = tuple[str, int]
+type Changes = dict[RRsetKey, Content]
 """The new content of RRsets, by relative name and type code. Empty content deletes the RRset."""
-NodeReader = Callable[[str], Mapping[int, Content]]
+type NodeReader = Callable[[str], Mapping[int, Content]]
 """A function that returns the RRsets that exist at a relative name."""
-_Node = dict[int, Content]
+type _Node = dict[int, Content]
 """The RRsets at one name, by type code."""
 
 

@@ -4,8 +4,6 @@ The source is "Built-in Webserver and HTTP API" in the manual of the PowerDNS Au
 translates: `ZoneView` decides what a key sees, and a change is an ordinary dynamic update.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping

@@ -5,8 +5,6 @@ quotes, and LOC has all of its fields. This module returns the usual spelling, a
 has sent.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from typing import Final

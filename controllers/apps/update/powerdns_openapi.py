@@ -3,8 +3,6 @@
 Those clients depend on the tag, and on the names of the operations and parameters that PowerDNS uses.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 _OBJECT: Final = {"type": "object"}

@@ -1,7 +1,5 @@
 """The translation of a PowerDNS `PATCH` body to the update section of a dynamic update, without I/O."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator, Sequence
 from typing import Annotated, Final, NamedTuple
@@ -64,7 +62,7 @@ class NewComments(NamedTuple):
     comments: Comments
 
 
-PatchStep = Record | NewComments
+type PatchStep = Record | NewComments
 
 
 def parse_patch(body: bytes, origin: dns.name.Name) -> Iterator[PatchStep]:

@@ -1,7 +1,5 @@
 """Whether the RecordSets that an update changed have been published, without I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from enum import IntEnum
 from typing import Final

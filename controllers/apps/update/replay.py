@@ -4,8 +4,6 @@ TSIG only limits a replay to a few minutes (RFC 8945 section 5.2.3). Within them
 most once, even one that failed: its prerequisites, grants or rate limit may allow it later.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
 from collections.abc import Sequence
@@ -48,7 +46,7 @@ class Failure:
         return RejectedError(self.message, self.rcode, self.tsig_error)
 
 
-Result = asyncio.Future[Failure | None]
+type Result = asyncio.Future[Failure | None]
 """The outcome of an update, which is None if it was applied."""
 POSSIBLE_REPLAY: Final = Failure(
     "The update may have been received before. Sign it again, and check the client's clock.",

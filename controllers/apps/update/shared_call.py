@@ -1,7 +1,5 @@
 """One API request on behalf of many concurrent updates."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

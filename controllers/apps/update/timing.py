@@ -1,7 +1,5 @@
 """How long the gateway waits. No duration depends on load."""
 
-from __future__ import annotations
-
 from typing import Final
 
 TIMEOUT_S: Final = 30.0

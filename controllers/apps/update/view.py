@@ -1,7 +1,5 @@
 """A zone's records as one namespace can read and change them."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter, defaultdict
@@ -52,7 +50,7 @@ _USAGE_INDEX: Final = "update/usage"
 _REDIRECTING_TYPES: Final = (RdataType.NS, RdataType.DNAME)
 _ORIGINS: Final = TypeAdapter(dict[str, tuple[str, int]])
 
-Preview = Callable[[ObjectKey, Sequence[RecordSet]], tuple[ConditionStatus, str] | None]
+type Preview = Callable[[ObjectKey, Sequence[RecordSet]], tuple[ConditionStatus, str] | None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,13 +4,11 @@ The first write stores an undo log on its RecordSet, and the last write removes 
 publishes none of the changes. A log that is found later belongs to a failed update and is rolled back.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from itertools import count
+from itertools import batched, count
 from typing import Any, Final, NamedTuple
 
 from dns.rcode import Rcode
@@ -149,8 +147,8 @@ class Transaction:
             await self._annotate(holder, {UNDO_ANNOTATION: None})
 
     async def _write_all(self, keys: list[RRsetKey], *, dry_run: bool = False) -> None:
-        for start in range(0, len(keys), _CONCURRENCY):
-            writes = [self._write(key, dry_run=dry_run) for key in keys[start : start + _CONCURRENCY]]
+        for batch in batched(keys, _CONCURRENCY, strict=False):
+            writes = [self._write(key, dry_run=dry_run) for key in batch]
             for result in await asyncio.gather(*writes, return_exceptions=True):  # No write may outlive a failure.
                 if isinstance(result, BaseException):
                     raise result

@@ -4,8 +4,6 @@ One step is roughly a nanosecond on a slow machine. Steps are computed from the 
 sizes, so the result is deterministic. The tree is read through a partial descriptor of `cel.expr.CheckedExpr`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
@@ -82,7 +80,7 @@ class Comprehension:
     result: Node
 
 
-Node = Literal | Ident | Select | Call | CollectionLiteral | Comprehension
+type Node = Literal | Ident | Select | Call | CollectionLiteral | Comprehension
 
 
 def parse_checked(serialized: bytes) -> Node:
@@ -294,8 +292,8 @@ class CostEstimate:
     result: SizeBound
 
 
-Scope = Mapping[str, SizeBound]
-CostFunc = Callable[[list[SizeBound]], CostEstimate]
+type Scope = Mapping[str, SizeBound]
+type CostFunc = Callable[[list[SizeBound]], CostEstimate]
 
 
 def estimate_cost(node: Node, scope: Scope, library: Mapping[str, CostFunc]) -> CostEstimate:

@@ -5,8 +5,6 @@ missing field is therefore an error, as in Kubernetes, rather than a protobuf de
 redirected to a caching implementation, because the engine recompiles the pattern on every call.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Suppose that the rules of a Provider are `self.spec.type != 'SRV'` and `has(self
 same results, whatever their names and addresses, so the rules need to be evaluated for only one of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -3,8 +3,6 @@
 The engine cannot pass opaque values to Python, so IP addresses and CIDRs are strings in canonical form.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import math

@@ -4,8 +4,6 @@ cel-expr-python 0.1.4 and earlier crash the process when they convert a collecti
 hides optionals from the type checker, so this check follows them through the syntax tree.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.core.celruntime.cost import Call, CollectionLiteral, Comprehension, Ident, Literal, Node, Select

@@ -3,8 +3,6 @@
 Cost estimation assumes the limits in a `Shape`, and `convert_input` enforces them at run time.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

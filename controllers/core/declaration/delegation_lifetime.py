@@ -25,8 +25,6 @@ The first row that matches decides the next state:
 In the example, the sixth row applies once the NS records for `shop` are gone, and sets the expiry one hour ahead.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 

@@ -4,8 +4,6 @@ Suppose that the owner evicts the `login` of `shop`, and a GitOps tool in `shop`
 matches by namespace and DNS name, so the new RecordSet is evicted too, whatever the object is called.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

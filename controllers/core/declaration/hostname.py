@@ -9,8 +9,6 @@ names of the zone's name servers, and can add records to any hostname. Records t
 published stay, and get a warning. An item that the provider has refused can lose its hostname; see `refused`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace

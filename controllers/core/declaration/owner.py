@@ -15,13 +15,11 @@ belong to. In the examples, namespace `platform` owns the Zone, and `shop` and `
 - No name can exist below a DNAME (RFC 6672 section 2.4), in any namespace: name servers would reject the zone.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import islice
-from typing import Final, Protocol
+from typing import Final, Protocol, override
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.derived import WILDCARD, derivation_of, included_from
@@ -312,7 +310,7 @@ def find_hidden(items: Collection[UnitRecordSet], domain: str) -> dict[ObjectKey
 CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"
 _COEXISTENCE: Final = "forbid-cname-coexistence"
 
-PairValidator = Callable[[UnitRecordSet, UnitRecordSet], str | None]
+type PairValidator = Callable[[UnitRecordSet, UnitRecordSet], str | None]
 """A check of two record sets with the same name and different types. Returns the conflict message, or None."""
 
 
@@ -375,6 +373,7 @@ class OwnedRecord:
     item: UnitRecordSet
     claim_exists: bool
 
+    @override
     def __str__(self) -> str:
         return f"{self.item.title} owns {self.item.type} at {self.item.name}"
 

@@ -8,8 +8,6 @@ The functions do no I/O. If a conversion needs a webhook, they return a request 
 receives the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -161,7 +159,7 @@ def _result_from_errors(errors: list[FieldError]) -> ConditionResult:
     )
 
 
-AcceptanceResult = ConditionResult | Converted | ConversionRequest
+type AcceptanceResult = ConditionResult | Converted | ConversionRequest
 """A rejection, the converted payloads, or a request for a conversion webhook."""
 
 

@@ -6,8 +6,6 @@ reports Accepted=False with the reason NotAllowedByZone, and its record data is 
 RecordSets are resolved later, in `owner` and `hostname`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, Final
@@ -40,7 +38,7 @@ from lib.zonemodel.hostname import hostnames_of
 from lib.zonemodel.name import Fqdn, OwnerName, validate_name_length
 from lib.zonemodel.records import EXPECTED_OWNER, RecordType, validate_owner_field
 
-Rule = Callable[[RecordSet, Zone, ZoneInputs], ConditionResult]
+type Rule = Callable[[RecordSet, Zone, ZoneInputs], ConditionResult]
 _UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]
 
 

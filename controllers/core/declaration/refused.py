@@ -13,8 +13,6 @@ A RecordSet that has given way keeps ProviderConflict in its Programmed conditio
 If a refused item loses its grant, the item is deleted at once, because it has no records to freeze.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass
 from enum import IntEnum

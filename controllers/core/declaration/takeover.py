@@ -7,8 +7,6 @@ until the child has `api`, or a user confirms the loss of that name.
 See docs/adr/0024-splits-and-undeletion.md.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from collections.abc import Iterable
@@ -32,7 +30,7 @@ from lib.zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below,
 from lib.zonemodel.records import RecordType
 
 _MAX_LISTED: Final = 10
-Names = set[tuple[str, RecordType]]
+type Names = set[tuple[str, RecordType]]
 """A set of (name, type) pairs. Each name is relative to the child zone."""
 
 

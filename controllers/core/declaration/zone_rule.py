@@ -6,8 +6,6 @@ with the reason ZoneClassNotResolved. If that ZoneClass is then created but does
 Accepted=False with the reason NotAllowedByZoneClass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -37,7 +35,7 @@ from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 from lib.base.field import Field
 from lib.kube.objects import ObjectMeta
 
-Rule = Callable[[Zone, ZoneInputs], ConditionResult]
+type Rule = Callable[[Zone, ZoneInputs], ConditionResult]
 _UNKNOWN_REASONS: Final = ZONE_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]
 
 

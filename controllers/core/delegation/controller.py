@@ -4,8 +4,6 @@ A Zone gets a finalizer before its parent gets the records, and loses it once no
 The core controller does not delete the zone while the finalizer is there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ Whatever is not known to be safe stays as it is. A delegation is written only fo
 only when its Zone no longer asks for it or is about to go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Who has written an object, as far as its metadata tells."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final

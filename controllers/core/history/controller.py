@@ -4,8 +4,6 @@ Changes are collected in memory and written later, so the history cannot delay t
 were lost in between.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import defaultdict

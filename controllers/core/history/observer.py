@@ -4,8 +4,6 @@ A change to the published records is seen in the ZoneUnit, and its author in the
 show, such as a new comment or the deletion of a disabled RecordSet, is seen only in the RecordSet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property

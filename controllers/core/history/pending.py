@@ -4,8 +4,6 @@ A command marks its writes with an ID. Other clients, such as kubectl, do not. T
 while they come from one author, follow each other within BURST_GAP_S, and change no RecordSet twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -30,7 +28,7 @@ from lib.kube.objects import ObjectKey
 _REMEMBERED_ACTIONS: Final = 64
 _REMEMBERED_SLOTS: Final = 256
 """A burst stays in memory until its author's next one, so it remembers only its first RecordSets."""
-_Slot = tuple[ObjectKey, bool]
+type _Slot = tuple[ObjectKey, bool]
 """A RecordSet, and whether a change is to its published records. A revision has at most one change in each slot."""
 
 

@@ -1,7 +1,5 @@
 """Describe the edits of a Zone and its ZoneClass."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

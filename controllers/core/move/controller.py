@@ -3,8 +3,6 @@
 `state.places` describes how it takes turns with the core controller.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

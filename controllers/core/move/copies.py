@@ -3,8 +3,6 @@
 Nothing is decided here. Grants, conflicts and the change guard have been applied to the originals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
@@ -42,7 +40,7 @@ from lib.kube.objects import ObjectKey, ObjectMeta
 from lib.zonemodel.name import APEX
 from lib.zonemodel.records import RecordBodies, RecordType
 
-Copies = Mapping[ObjectKey, ClaimResult]
+type Copies = Mapping[ObjectKey, ClaimResult]
 """For each live item of the active place: its copy, or the reason why it has none."""
 AWAITING_CONVERSION: Final = condition_unknown(Reason.RECONCILING, "Its source is being converted for both places.")
 """The result of a generated item that will be replaced because the move is declared. It is no obstacle."""

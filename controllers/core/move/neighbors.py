@@ -1,7 +1,5 @@
 """Hosted parents and children without a zone cut, whose answers depend on sharing servers. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from controllers.api.condition import Reason

@@ -1,7 +1,5 @@
 """Why a zone cannot move to a destination. This module does no I/O, so a preview gives the same reasons."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The orphaned records at the destination of a move, which resolvers would get after the switch. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from controllers.api.group import REMOVE_ORPHANS

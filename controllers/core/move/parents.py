@@ -1,7 +1,5 @@
 """Whether a managed parent still sends resolvers to a place that is given up. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -16,8 +16,6 @@ The first row that matches decides the next phase:
 A place is given up by the switch, or by a cancellation. The destination is complete if it has caught up without problems.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.api.move import MovePhase, MoveStep

@@ -1,7 +1,5 @@
 """What the controller would object to in a Zone's pending move. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

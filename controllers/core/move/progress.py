@@ -1,7 +1,5 @@
 """How far the provider of a standby place has got. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 

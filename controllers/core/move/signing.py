@@ -4,8 +4,6 @@ A resolver can have the DNSKEY set of one place and the records of the other, so
 section 4.3.5). That also holds without a DS record, because resolvers may have a trust anchor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """What a move to another server group would change in other Zones. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ Providers, conversion webhooks and DNS servers are not contacted. A new or chang
 accepted, and the plan lists that assumption.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ The input is the raw manifest, so that all errors can be reported at once. Expre
 have a schema. An expression that fails at run time rejects the object.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import Iterator, Mapping, Sequence
@@ -226,7 +224,7 @@ def item_schema() -> Mapping[str, Any]:
     return structural_schema(UnitRecordSet, strict=True)
 
 
-Schemas = Mapping[str, Mapping[str, Any]]
+type Schemas = Mapping[str, Mapping[str, Any]]
 """Payload schemas of one kind, by the name of the payload."""
 
 _NAME_SCHEMA: Final = {"type": "string", "maxLength": 253}

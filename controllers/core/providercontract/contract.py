@@ -1,7 +1,5 @@
 """Resolution of a provider reference to a compiled, cached Provider version."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A webhook must present a certificate for `<name>.<namespace>.svc` that chains to
 time and response size are limited. The client does not use redirects, cookies, proxies or retries.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import binascii
@@ -61,7 +59,7 @@ class ConversionUnavailable:
     reachable: bool = False
 
 
-ConversionOutcome = Converted | ConversionFailed | ConversionUnavailable
+type ConversionOutcome = Converted | ConversionFailed | ConversionUnavailable
 
 
 KIND: Final = "ProviderConversionReview"

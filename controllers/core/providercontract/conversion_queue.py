@@ -4,8 +4,6 @@ Each webhook has its own work queue and processes owners in round-robin batches,
 does not delay others.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -203,8 +201,8 @@ CONVERSION_PENDING: Final = condition_unknown(
 )
 """The result while the webhook has not responded. Callers should leave the status unchanged."""
 
-ConvertedClass = ZoneClass | ConditionResult
-ClassConversionPlan = ConditionResult | Converted | ConversionFailed | ConversionRequest
+type ConvertedClass = ZoneClass | ConditionResult
+type ClassConversionPlan = ConditionResult | Converted | ConversionFailed | ConversionRequest
 
 
 @dataclass(slots=True)

@@ -1,7 +1,5 @@
 """Registration of provider-specific kinds, such as identities."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -9,7 +7,7 @@ from typing import Any
 from controllers.api.crd import KindDefinition
 from lib.base.field import FieldError
 
-ObjectValidator = Callable[[Mapping[str, Any], Mapping[str, Any] | None], Sequence[FieldError]]
+type ObjectValidator = Callable[[Mapping[str, Any], Mapping[str, Any] | None], Sequence[FieldError]]
 """A function that returns all errors in an object, given the new manifest and the old one (None on create)."""
 
 

@@ -1,7 +1,5 @@
 """Validators for lists, Kubernetes names, references and immutable fields, and formatting of errors for conditions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -5,8 +5,6 @@ fields are rejected unless `additionalProperties` or `x-kubernetes-preserve-unkn
 formats are ignored and defaults are not applied.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
@@ -87,7 +85,7 @@ class SchemaViolation:
     detail: str
 
 
-Keyword = Callable[[Any, Any, Any, Any], Iterator[ValidationError] | None]
+type Keyword = Callable[[Any, Any, Any, Any], Iterator[ValidationError] | None]
 
 
 def find_violations(validator: Any, value: object, limit: int) -> list[SchemaViolation]:

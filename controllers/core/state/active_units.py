@@ -1,7 +1,5 @@
 """A filtered cache of ZoneUnits, which hides the standby copy of a zone that is moving to another ZoneClass."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.group import ZONE_UNITS

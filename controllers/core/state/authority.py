@@ -10,8 +10,6 @@ then `blog` gets no authority over example.com. Nor can an older, rejected Zone 
 Because the ZoneUnit stores the outcome, restarts and restores do not change it. See docs/concepts/multi-tenancy.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final

@@ -4,8 +4,6 @@ Suppose that shop.example.com is served by ns1.shop.example.com. The parent exam
 name server is inside the child, the parent also needs the server's addresses at `ns1.shop`, which are the glue.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -34,7 +32,7 @@ MAX_DS_TTL_S: Final = 3600
 _ADDRESS_TYPES: Final = {4: RecordType.A, 16: RecordType.AAAA}
 """The record type for an address of 4 or 16 octets."""
 
-Glue = dict[tuple[str, RecordType], set[bytes]]
+type Glue = dict[tuple[str, RecordType], set[bytes]]
 """Glue addresses in wire format. The key is the absolute name of a name server, and the type A or AAAA."""
 
 

@@ -6,8 +6,6 @@ two requests, a new child would also be Programmed without Delegated=False. The 
 the child before resolvers can reach it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.api.condition import AdvisoryType, ConditionResult, find_condition

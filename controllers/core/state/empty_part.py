@@ -1,7 +1,5 @@
 """Build the fields that a ZoneUnit copies from its Zone. The active place and the standby place both use them."""
 
-from __future__ import annotations
-
 from controllers.api.group import REMOVE_ORPHANS
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus

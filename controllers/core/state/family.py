@@ -5,8 +5,6 @@ Zone for example.com. The family of shop.example.com then has two children and t
 refer to the child in the same view. The rules for delegations and zone moves read Zones in this form.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial

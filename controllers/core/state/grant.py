@@ -8,8 +8,6 @@ Grants select namespaces by label. If a namespace is not in the cache yet, the r
 The rejection messages are deliberately vague, so that a tenant does not learn the selectors or name patterns.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final

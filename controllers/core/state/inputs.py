@@ -1,7 +1,5 @@
 """The inputs of one zone's composition, read from the informer caches."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -53,8 +51,8 @@ SETTINGS_INDEX: Final = "core/source-settings"
 A key consists of the Zone, the name of the RecordSet's annotation, and the digest of the settings in that annotation.
 """
 
-Resolution = Contract | UnresolvedVersion
-SettingsKey = tuple[ObjectKey, str, str]
+type Resolution = Contract | UnresolvedVersion
+type SettingsKey = tuple[ObjectKey, str, str]
 
 
 @dataclass(frozen=True, slots=True)

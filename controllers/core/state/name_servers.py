@@ -5,8 +5,6 @@ exists for that name, and the name looks unused. If `shop` could publish `ns1 A`
 zone. So these names are reserved for the Zone's namespace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from controllers.api.zone import Zone

@@ -8,8 +8,6 @@ higher number. The parts of an existing zone are written from the highest to the
 the higher part counts. So the item is not lost if the manager stops between the two writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
@@ -37,7 +35,7 @@ from lib.base.overlay import OverlayDict
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordBodies, RecordType
 
-ClaimResult = ConditionResult | UnitRecordSet
+type ClaimResult = ConditionResult | UnitRecordSet
 """The result of evaluating a RecordSet: the condition that says why it is not accepted, or else its ZoneUnit item."""
 
 

@@ -13,8 +13,6 @@ For example, the second row means that the core controller sets `status.servedBy
 then knows that its last copy of the items will not miss a write of the core controller.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import attrgetter
 

@@ -1,7 +1,5 @@
 """The result of projecting a provider's status onto a Zone, RecordSet or RecordWithdrawal."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.api.record_set import RecordSetStatus

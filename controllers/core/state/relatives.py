@@ -9,8 +9,6 @@ The same applies when names return to the parent. Only the items stored in ZoneU
 change the outcome.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -43,7 +41,7 @@ SOMEONE_ELSE: Final = ""
 The placeholder is used if the parent has an item for the name, but the provider has not published that item.
 """
 
-Holders = Mapping[str, set[str]]
+type Holders = Mapping[str, set[str]]
 """The tenants that hold each name. The keys are results of `claimed_names`, such as `www A` and `www`."""
 
 

@@ -1,7 +1,5 @@
 """Passing a RecordSet's request to keep its records on to its ZoneUnit item. See `controllers.api.release`."""
 
-from __future__ import annotations
-
 from controllers.api.group import KEEP_RECORDS
 from controllers.api.record_set import RecordSet
 from controllers.api.release import trial_value

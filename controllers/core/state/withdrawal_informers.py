@@ -1,7 +1,5 @@
 """Informers and indexes for RecordWithdrawals and their waivers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final

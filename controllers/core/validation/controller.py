@@ -4,8 +4,6 @@ Only administrators and the manager can write our objects there. The manager val
 source before it writes, and what an administrator has written when it reads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from functools import partial
@@ -40,8 +38,8 @@ from lib.kube.errors import Conflict, NotFound, from_status
 from lib.kube.informer import Informer
 from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 
-_Key = tuple[ResourceRef, ObjectKey]
-_Validator = Callable[[ReadOnlyManifest], Iterable[FieldError]]
+type _Key = tuple[ResourceRef, ObjectKey]
+type _Validator = Callable[[ReadOnlyManifest], Iterable[FieldError]]
 
 
 async def admit(hooks: Iterable[AdmissionHook], ref: ResourceRef, manifest: ReadOnlyManifest) -> None:

@@ -3,8 +3,6 @@
 The ZoneUnit controller applies waivers. Both controllers use `waiver_mismatch`, so they agree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

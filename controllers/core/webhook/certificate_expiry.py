@@ -1,7 +1,5 @@
 """Expiry times of PEM certificates."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from cryptography import x509

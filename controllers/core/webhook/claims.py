@@ -4,8 +4,6 @@ Objects can be applied in any order, so references, grants and conflicts are lef
 validator, `old` is the stored object on an update and None on a create.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Final
@@ -85,7 +83,7 @@ from lib.zonemodel.records.model import (
     validate_host,
 )
 
-Resolution = Contract | UnresolvedVersion | None
+type Resolution = Contract | UnresolvedVersion | None
 """The result of resolving `spec.provider` or that Provider's storage version, or None if the reference is malformed."""
 
 

@@ -4,8 +4,6 @@ The webhook server and the embedded API server share these handlers. They have n
 no special handling.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -202,10 +200,10 @@ class NullReader:
 
 _log = structlog.get_logger(__name__)
 
-Handler = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
-_Responder = Callable[[AdmissionRequest], Awaitable[dict[str, Any]]]
-Validator = Callable[[AdmissionRequest], Awaitable[list[FieldError]]]
-Warner = Callable[[str, ReadOnlyManifest, ReadOnlyManifest | None], Sequence[str]]
+type Handler = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
+type _Responder = Callable[[AdmissionRequest], Awaitable[dict[str, Any]]]
+type Validator = Callable[[AdmissionRequest], Awaitable[list[FieldError]]]
+type Warner = Callable[[str, ReadOnlyManifest, ReadOnlyManifest | None], Sequence[str]]
 
 UPDATES: Final = frozenset({Operation.UPDATE})
 DELETES: Final = frozenset({Operation.DELETE})

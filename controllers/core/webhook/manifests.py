@@ -3,8 +3,6 @@
 A long-lived root CA signs the serving certificate, so renewals do not change the API server's caBundle.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Validation of `Zone.spec.moves`. What depends on the destination is reported in the Zone's status instead."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from controllers.api.move import MAX_MOVES, MoveStep

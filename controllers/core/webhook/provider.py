@@ -1,7 +1,5 @@
 """Validation of Providers. All schemas and rules are compiled, so errors surface when the Provider is applied."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """Validation of the Zone fields that replace RecordSets as the source of a zone: `secondary` and `catalog`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

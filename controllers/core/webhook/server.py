@@ -1,7 +1,5 @@
 """The stateless HTTPS server for admission hooks and health checks, with certificate reloading."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re
@@ -154,7 +152,7 @@ class ServerLimits:
     request_timeout_s: float = 8.0
 
 
-Mount = Callable[[web.Application], None]
+type Mount = Callable[[web.Application], None]
 
 
 class ListenError(OSError):

@@ -4,8 +4,6 @@ Provider data and reasons are validated against the Provider's storage version, 
 values are not validated again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
@@ -43,13 +41,13 @@ MAX_CONDITIONS: Final = 16
 MAX_MESSAGE_CHARS: Final = 32768
 MAX_GENERATION: Final = 2**63 - 1
 
-ReasonTable = Mapping[Any, frozenset[Any]]
+type ReasonTable = Mapping[Any, frozenset[Any]]
 """Reasons by (type, status)."""
 ITEM_REASONS: Final[ReasonTable] = {**RECORD_SET_REASONS, **HEALTHY_REASONS}
 """The reasons of a RecordSet's result in a ZoneUnit."""
 RECORD_SET_STATUS_REASONS: Final[ReasonTable] = {**ITEM_REASONS, **WARNING_REASONS}
 ZONE_STATUS_REASONS: Final[ReasonTable] = {**ZONE_REASONS, **DELEGATED_REASONS, **OWNERSHIP_REASONS, **WARNING_REASONS}
-ReasonPredicate = Callable[[str, str, str], bool]
+type ReasonPredicate = Callable[[str, str, str], bool]
 """A function that returns whether the Provider declares a (type, status, reason)."""
 
 

@@ -4,8 +4,6 @@ The rules are those that commands ask before they write. A warning names only Zo
 object, because its author may not be allowed to know those of other tenants.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache

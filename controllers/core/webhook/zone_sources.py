@@ -1,7 +1,5 @@
 """Validation of a Zone's `spec.sources`, `spec.include` and `spec.reverse`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from enum import StrEnum
 from functools import partial
@@ -50,7 +48,7 @@ _KINDS_BY_FIELD: Final = {
     "annotations": set(SourceKind) - {SourceKind.ENDPOINT_RECORD_SET},
 }
 
-Validator = Callable[[Field], Iterator[FieldError]]
+type Validator = Callable[[Field], Iterator[FieldError]]
 
 
 def validate_sources(sources: Field, validate_labels: Validator) -> Iterator[FieldError]:

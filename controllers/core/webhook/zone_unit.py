@@ -4,8 +4,6 @@ Only changed items are validated, so updates stay cheap and an old item cannot b
 restore a ZoneUnit before its Zone and RecordSets exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any, Final
 

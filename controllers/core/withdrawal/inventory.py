@@ -5,8 +5,6 @@ while nothing verifies it. Once added, a withdrawal stays in the ZoneUnit until 
 rejected.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -56,7 +54,7 @@ class WithdrawalAcceptance:
 ACCEPTED: Final = WithdrawalAcceptance(WithdrawalReason.ACCEPTED)
 TYPE_DENIED: Final = "RecordWithdrawal type is not allowed for this name by the referenced Zone."
 
-Rule = Callable[[RecordWithdrawal, Zone, ZoneInputs], WithdrawalAcceptance]
+type Rule = Callable[[RecordWithdrawal, Zone, ZoneInputs], WithdrawalAcceptance]
 
 
 def evaluate_spec(claim: RecordWithdrawal) -> WithdrawalAcceptance:

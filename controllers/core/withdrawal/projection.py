@@ -4,8 +4,6 @@ A result is used only if it passes all of FRESHNESS_CHECKS: it must match the cu
 ZoneClass, ZoneUnit generation and waiver. Otherwise the withdrawal is reported as unverified.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
@@ -49,7 +47,7 @@ class ProjectionInputs:
         return next((each for each in results if each.claim_name == name and each.claim_namespace == namespace), None)
 
 
-FreshnessCheck = Callable[[ProjectionInputs, UnitWithdrawalStatus], bool]
+type FreshnessCheck = Callable[[ProjectionInputs, UnitWithdrawalStatus], bool]
 
 
 def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptance, now: str) -> RecordWithdrawalStatus:

@@ -1,7 +1,5 @@
 """Matching of waivers to RecordWithdrawals by namespace, name, UID, spec digest and address."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 

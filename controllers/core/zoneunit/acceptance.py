@@ -5,8 +5,6 @@ been deleted. The Zone is then not accepted: the published records stay, and no 
 RecordSet can still be deleted. `ZoneState` lists all cases.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.condition import ConditionResult, Reason, condition_unknown

@@ -1,7 +1,5 @@
 """The short delay of guarded changes, with which changes that arrive one at a time are counted together."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The Zone's report of the changes that the change guard and deletion protection block."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.zone import BlockCause, BlockedChange

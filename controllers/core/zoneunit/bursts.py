@@ -6,8 +6,6 @@ the first three Ingresses are written at once. The others are delayed until ther
 MAX_GATHER_S.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Informers replace objects and never mutate them, so an identical object is known to be unchanged.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -40,8 +38,8 @@ MAX_RESUMED: Final = 100
 The limit keeps a reconcile short, so that an edit does not wait for the check of a whole large zone.
 """
 
-CacheKey = tuple[object, ...]
-_Labels = Mapping[str, str] | None
+type CacheKey = tuple[object, ...]
+type _Labels = Mapping[str, str] | None
 
 
 @dataclass(slots=True)

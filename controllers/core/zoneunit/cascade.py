@@ -1,7 +1,5 @@
 """Detection of RecordSet deletions that are caused by deleting a namespace or the RecordSet CRD."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

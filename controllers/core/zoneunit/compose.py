@@ -12,8 +12,6 @@ When state is unknown, items are left unchanged. For example, if a RecordSet is 
 the published records stay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum, auto
 from typing import Final
@@ -108,7 +106,7 @@ class Step(Enum):
     BUILD_SPECS = auto()
 
 
-Rule = Callable[[Draft], Iterable[Hold]]
+type Rule = Callable[[Draft], Iterable[Hold]]
 
 RULES: Final[Mapping[Step, tuple[Rule, ...]]] = {
     Step.ACCEPT_ZONE: (dynamic_update.hold_unfinished,),

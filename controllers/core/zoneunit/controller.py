@@ -3,8 +3,6 @@
 The queue key is a Zone. Each reconcile gathers inputs, composes and writes the ZoneUnits, and updates statuses.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -223,8 +221,8 @@ class OverlapTracker:
 PROVISIONAL_STATUS_DELAY_S: Final = 1.0
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 
-Claim = Zone | RecordSet | RecordWithdrawal
-ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
+type Claim = Zone | RecordSet | RecordWithdrawal
+type ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """The payload conversions that a zone needs, including the migration of its ZoneUnits to a new storage version."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from controllers.api.condition import ConditionResult, Reason, condition_false

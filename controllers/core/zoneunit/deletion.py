@@ -5,8 +5,6 @@ terminating, and `www` stays published. When `shop` deletes the RecordSet, its i
 records. Once the provider has confirmed that, the ZoneUnits are deleted, and then the Zone's finalizer is removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown

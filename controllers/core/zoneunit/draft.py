@@ -1,7 +1,5 @@
 """The working copy of a zone's items that the steps of a composition edit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto

@@ -9,8 +9,6 @@ Only the Zone's own namespace can cause that pause. The changes of tenants are l
 are collected by `bursts`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ Changes are counted, batched and confirmed per namespace. While the deletions of
 edit `www`. `rules.change_guard` applies this module and `protection` to a zone.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -89,7 +87,7 @@ class GuardedChange:
         return self.tenant_namespace or self.key.namespace
 
 
-Changes = frozenset[GuardedChange]
+type Changes = frozenset[GuardedChange]
 
 
 @dataclass(frozen=True, slots=True)

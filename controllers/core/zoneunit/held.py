@@ -8,8 +8,6 @@ from the same namespace takes the records back instead.
 A blocked edit gets the same note. The note is what keeps a change blocked if someone turns the safeguard off.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from datetime import datetime, timedelta

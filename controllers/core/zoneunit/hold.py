@@ -1,7 +1,5 @@
 """The `Hold` that a composition rule returns to delay a change to a Zone or RecordSet."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -6,8 +6,6 @@ address of `www A`, while `blog` creates both `www A` and `news A`. `update_item
 items into ZoneUnit specs.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Gauges for the Zones and RecordSets that are not programmed, and for orphaned records. Only the leader exports them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime

@@ -8,8 +8,6 @@ There are separate shares for RecordSets to change, parts to write and statuses 
 no limit.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

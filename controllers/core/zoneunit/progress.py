@@ -4,8 +4,6 @@ Unlike the evaluations in `cache`, which only save work, this state decides what
 memory, and a new leader starts without it. So each field must be safe when it is empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -7,8 +7,6 @@ result. Its desired status is Programmed=Unknown until the provider has reported
 Conditions, `cause` and `provider.data` are copied unchanged; `provider.state` is never copied.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
@@ -61,7 +59,7 @@ from controllers.core.state.projected_status import ProjectedStatus
 from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
 
-Reasons = Mapping[tuple[ConditionType, ConditionStatus], Collection[Reason]]
+type Reasons = Mapping[tuple[ConditionType, ConditionStatus], Collection[Reason]]
 AWAITING_PROVIDER: Final = condition_unknown(Reason.RECONCILING, "Waiting for the provider.")
 DISABLED: Final = ConditionResult(
     ConditionStatus.TRUE, Reason.PROGRAMMED, "The RecordSet is disabled, so its records are not published."

@@ -5,8 +5,6 @@ if the namespace of an Ingress is deleted and the Zone is in another namespace, 
 In the other, a batch deletes much of the zone's hand-written record sets, as a GitOps tool does after a bad sync.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

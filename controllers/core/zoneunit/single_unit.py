@@ -5,8 +5,6 @@ records when that part is emptied, and the zone when that part is deleted. So th
 once the one ZoneUnit is full, and merges any existing parts into part 0.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Handling of rejected writes, so that one RecordSet's failure does not block the others."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace

@@ -8,8 +8,6 @@ invalid. The writer then sends the part again without the edit of `blog`, so the
 `blog` is *unwritten*, and changes that depend on it are left out too. A `WriteFailure` describes the outcome.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The zones that the user's Cloudflare token can read, for a migration from external-dns."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,13 +1,11 @@
 """The lifecycle's `Backend` for Cloudflare, and the provider's description."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitZone
@@ -105,6 +103,7 @@ class ListingFailedError(ProviderError):
     """The records could not be listed, so whether they are programmed is unknown."""
 
     @property
+    @override
     def condition(self) -> ConditionResult:
         return condition_unknown(self.reason, f"Failed to list records: {self.message}.")
 
@@ -131,6 +130,7 @@ class ZoneBackend(Backend):
     recheck_token: Callable[[], None]
 
     @property
+    @override
     def abilities(self) -> BackendAbilities:
         return BackendAbilities(
             zones=self,
@@ -140,9 +140,11 @@ class ZoneBackend(Backend):
         )
 
     @property
+    @override
     def account_id(self) -> str:
         return self.account.id
 
+    @override
     async def get_zone(self, zone_id: str) -> RemoteZone | None:
         try:
             return self._to_remote(await self.account.client.get_zone(zone_id))
@@ -174,6 +176,7 @@ class ZoneBackend(Backend):
         await self.account.client.delete_zone(zone.id)
         return None
 
+    @override
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         with _translate_listing_errors():
             listing = await self.account.client.list_records(zone.id)
@@ -199,6 +202,7 @@ class ZoneBackend(Backend):
                 records.append(await self.account.client.get_record(zone.id, record_id))
         return Listing(records, listing.listed_at, unverified)
 
+    @override
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         try:
             posted = await self.account.client.submit_batch(zone.id, merge_changes(each.request for each in changes))

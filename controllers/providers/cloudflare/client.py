@@ -3,8 +3,6 @@
 Responses are parsed from raw bytes because the SDK treats a missing `result` as an empty one.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import ssl
@@ -135,7 +133,7 @@ CONNECT_TIMEOUT_S: Final = 10.0
 ZONES_PER_PAGE: Final = 50
 MAX_PAGES: Final = 1000
 
-PageFetcher = Callable[[int], Awaitable[Any]]
+type PageFetcher = Callable[[int], Awaitable[Any]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,6 @@ identified by its joined text, which saved fingerprints and ownership entries al
 that. Unparsable record content matches nothing, whereas a malformed ID raises InvalidResponseError.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 import unicodedata
@@ -202,7 +200,7 @@ def comparable_tags(tags: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(normalize_tag(each if ":" in each else f"{each}:") for each in tags))
 
 
-RecordFields = dict[str, Any]
+type RecordFields = dict[str, Any]
 """The JSON fields of a record in an API request."""
 
 

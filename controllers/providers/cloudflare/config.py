@@ -1,7 +1,5 @@
 """Runtime configuration of the Cloudflare provider."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from typing import Final

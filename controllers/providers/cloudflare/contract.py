@@ -3,8 +3,6 @@
 The controllers validate payloads again because admission can be bypassed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The records that a RecordSet asks Cloudflare to have, and their comparison with the listed records."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -3,13 +3,11 @@
 Messages are length-limited and never contain tokens, response bodies or account IDs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError, Scope
@@ -39,6 +37,7 @@ class CloudflareError(ProviderError):
         self.retry_after_s = retry_after_s
 
     @property
+    @override
     def condition(self) -> ConditionResult:
         return condition_false(self.reason, f"{self.message}.")
 
@@ -62,6 +61,7 @@ class OperationLimitedError(ThrottledError):
     scope = Scope.OPERATION
 
     @property
+    @override
     def condition(self) -> ConditionResult:
         fix = "Only this operation is limited, and it is retried later. If that persists, ask Cloudflare to raise the limit."
         return condition_false(self.reason, f"{self.message}. {fix}")

@@ -11,8 +11,6 @@ Later, the listing alone cannot tell such a difference from an edit or from drif
 at first sight are saved in the RecordSet's state, as digests of what the RecordSet declared then.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from dataclasses import replace

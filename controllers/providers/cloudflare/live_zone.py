@@ -3,8 +3,6 @@
 Other tools' files state the same settings, so their readers call `add_settings` too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

@@ -3,8 +3,6 @@
 Each TXT value is a separate Cloudflare record, so writing one never affects another. Writes are not retried.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Final

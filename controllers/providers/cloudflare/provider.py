@@ -1,7 +1,5 @@
 """Wiring of the Cloudflare controllers. Imported only when the provider is enabled, because it needs the SDK."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 

@@ -12,8 +12,6 @@ The first of these that exists decides:
 4. The proxied wildcard that covers the name. Only a new name gets this far, so later edits of the wildcard do not matter.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -31,7 +29,7 @@ from lib.zonemodel.records import RecordType
 _KEPT: Final = ProxyDecision(proxied=True, reason=ProxyReason.KEPT)
 _PRIVATE: Final = ProxyDecision(proxied=False, reason=ProxyReason.PRIVATE_ADDRESS)
 
-Target = tuple[str, bytes]
+type Target = tuple[str, bytes]
 """The type and the comparison value of an A, AAAA or CNAME record."""
 
 

@@ -1,10 +1,8 @@
 """The lifecycle's `Codec` for Cloudflare, where a RecordSet is several records that each have an ID."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.proxy import PROXIABLE_TYPES
@@ -94,6 +92,7 @@ class CloudflareRecords(Codec):
         created_at=lambda record: record.created,
     )
 
+    @override
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
         name = owner_fqdn(OwnerName(source.name), domain)
         errors = []
@@ -125,6 +124,7 @@ class CloudflareRecords(Codec):
         )
         return Item(source, name, desired, adoption)
 
+    @override
     def diff(self, item: Item, records: Sequence[CloudflareRecord]) -> Change | None:
         """Patch records where possible, so that a CNAME keeps its ID. A record whose type has drifted is replaced."""
         desired: DesiredRecords = item.desired
@@ -150,19 +150,24 @@ class CloudflareRecords(Codec):
             return None
         return Change(item, request, BatchSize(request.size), tuple(map(desired.fingerprint, missing)), request.deletes)
 
+    @override
     def delete(self, item: Item, records: Sequence[CloudflareRecord]) -> Change:
         ids = tuple(sorted(record.id for record in records))
         return Change(item, ApiChange(deletes=ids), BatchSize(len(ids)), deleted_ids=ids)
 
+    @override
     def fingerprints(self, record: CloudflareRecord) -> Sequence[str]:
         return [fingerprint(each, record.ttl_s, record.proxied, record.comment, record.tags) for each in record.values]
 
+    @override
     def cname_target(self, record: CloudflareRecord) -> str | None:
         return cname_target(record)
 
+    @override
     def txt_values(self, record: CloudflareRecord) -> Iterable[bytes]:
         return record.values[:1]
 
+    @override
     def members(self, record: CloudflareRecord, candidates: Iterable[Member]) -> Members:
         """Match the record instead of converting it, because TXT content has several readings."""
         known = set(candidates)
@@ -177,6 +182,7 @@ class CloudflareRecords(Codec):
                 return {member}
         return {None}
 
+    @override
     def keeps_targets(self, item: Item, records: Sequence[CloudflareRecord]) -> bool:
         desired: DesiredRecords = item.desired
         values = {each.value for each in desired.records}

@@ -1,7 +1,5 @@
 """Registration of the Cloudflare provider."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import Final

@@ -1,9 +1,8 @@
 """API tokens from Secrets, and the clients of verified accounts."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import count
+from typing import override
 
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.client import CloudflareClient
@@ -23,6 +22,7 @@ class ApiToken:
     text: str
     version: str
 
+    @override
     def __repr__(self) -> str:
         return "Token(…)"
 

@@ -1,9 +1,7 @@
 """The format of Cloudflare's state in a ZoneUnit. Malformed state is treated as absent, so it never grants ownership."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, override
 
 from controllers.api.meta import as_list, as_mapping
 from controllers.providers.cloudflare.codec import is_valid_id
@@ -27,6 +25,7 @@ class CloudflareFormat(StateFormat):
     its plan and settings.
     """
 
+    @override
     def load_zone(self, stored: StoredZone) -> ZoneState:
         zone_id, account = as_mapping(stored.data.get("zone")).get("id"), stored.state.get("account")
         since = as_mapping(stored.unit_state.get("creatingZone")).get("since")
@@ -36,15 +35,18 @@ class CloudflareFormat(StateFormat):
             creation_token=since if parse_time(since) is not None else None,
         )
 
+    @override
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
         if state.zone_id is None and state.creation_token is not None:
             return StoredZone(unit_state={"creatingZone": {"since": state.creation_token}})
         return StoredZone(public_data, {"account": state.account} if state.account is not None else {})
 
+    @override
     def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
         intent = _load_intent(as_mapping(stored.state.get("creating")))
         return RecordSetState(ids=_load_ids(stored.data), intent=intent)
 
+    @override
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         data = {"records": [{"id": each} for each in state.ids]} if state.ids else {}
         intent = state.intent

@@ -1,7 +1,5 @@
 """The Cloudflare account of whoever runs a command."""
 
-from __future__ import annotations
-
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
 from controllers.providers.cloudflare.ownership_backend import open_user_client, translate_errors
 from controllers.providers.shared.zone_access import AccountName, CloudAccount, CloudZone

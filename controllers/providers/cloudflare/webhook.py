@@ -1,7 +1,5 @@
 """CloudflareIdentity validation, shared by admission and the controller."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.core.providercontract.extension_kind import ExtensionKind

@@ -1,7 +1,5 @@
 """Access to a Cloudflare zone from the command line."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import AbstractAsyncContextManager

@@ -1,7 +1,5 @@
 """Comparison of desired records with DNS answers, and zone file hints for fixing the differences."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
@@ -81,7 +79,7 @@ MAX_SERVERS_IN_MESSAGE: Final = 3
 MAX_VALUES_CHARS: Final = 240
 MAX_NAME_SERVERS: Final = 64
 
-ServerAnswers = Sequence[tuple[str, Answer]]
+type ServerAnswers = Sequence[tuple[str, Answer]]
 
 
 class AnswerMatch(IntEnum):

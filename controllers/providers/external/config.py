@@ -1,7 +1,5 @@
 """Runtime configuration of the external provider."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

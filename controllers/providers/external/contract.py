@@ -1,7 +1,5 @@
 """The external Provider manifest and its status payloads."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Annotated, Any, Final
 

@@ -1,7 +1,5 @@
 """Parsing and validation of external ZoneClass parameters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

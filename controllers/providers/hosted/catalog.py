@@ -1,7 +1,5 @@
 """Catalog zones (RFC 9432), from which secondary servers learn the zones of a server group."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from dataclasses import replace

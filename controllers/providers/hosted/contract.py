@@ -1,7 +1,5 @@
 """The hosted Provider manifest and the HostedZone CRD."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Final
 
 from pydantic import Field

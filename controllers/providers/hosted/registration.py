@@ -1,7 +1,5 @@
 """Registration of the hosted provider."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

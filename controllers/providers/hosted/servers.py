@@ -1,7 +1,5 @@
 """Discovery of live name servers, which are the ready endpoints of the server Service."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

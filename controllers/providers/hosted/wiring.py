@@ -1,7 +1,5 @@
 """The informers and controllers of the hosted provider."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager, closing
 

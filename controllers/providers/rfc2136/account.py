@@ -1,7 +1,5 @@
 """The zones that external-dns updates on a primary server, for a migration."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,9 +1,7 @@
 """The lifecycle's `Backend` for a primary server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.delegation import (
     CDS_FIELD,
@@ -63,14 +61,17 @@ class PrimaryBackend(Backend):
         self._ownership: TransferBackend | None = None
 
     @property
+    @override
     def abilities(self) -> BackendAbilities:
         return BackendAbilities(ownership=self.ownership_backend, find_unserved=self.find_unserved)
 
     @property
+    @override
     def account_id(self) -> str:
         # Not the address, which changes when the server moves.
         return str(self._primary.identity)
 
+    @override
     async def get_zone(self, zone_id: str) -> RemoteZone | None:
         rrsets = await self._client.transfer()
         if rrsets is None:
@@ -83,9 +84,11 @@ class PrimaryBackend(Backend):
         servers = apex_name_servers(self._listing, self._domain)
         return RemoteZone(zone_id, servers, LIMITS, data, requires_glue=True)
 
+    @override
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         return self._listing
 
+    @override
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         await self._client.update(build_update(self._domain, merge_edits(changes)))
         return applied_receipt(changes)

@@ -1,7 +1,5 @@
 """Exchanges with a primary server over TCP. The errors of the shared client are translated here."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Iterable

@@ -1,7 +1,5 @@
 """Conversion between record sets and DNS messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

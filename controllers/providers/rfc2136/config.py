@@ -1,7 +1,5 @@
 """Runtime configuration of the RFC 2136 provider."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

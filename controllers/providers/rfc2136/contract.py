@@ -1,7 +1,5 @@
 """The RFC 2136 Provider manifest and its ZoneClass parameters."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Any, Final

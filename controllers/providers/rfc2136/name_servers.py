@@ -1,7 +1,5 @@
 """Finds a zone's name servers, and checks that they answer with the records that its primary has."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Mapping, Sequence

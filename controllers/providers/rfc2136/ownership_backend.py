@@ -4,9 +4,8 @@ Queries cannot show what the zone has: a forwarder zone passes those for missing
 answer may come from another zone with ownership records of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
+from typing import override
 
 import dns.exception
 import dns.rdataclass
@@ -41,16 +40,19 @@ class TransferBackend(Rfc2136Backend):
         self._written: dict[Fqdn, TxtSet] = {}
         """The record sets that the server has agreed to change since the transfer."""
 
+    @override
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         if self._written:
             self._listing = None  # Only a transfer shows what the server has stored, and what other owners wrote.
         return await super().list_states(owners)
 
+    @override
     async def list_markers(self) -> Sequence[TxtRecord]:
         names = {Fqdn(each.name) for each in (await self._get_listing()).records} | self._written.keys()
         marker_names = sorted(name for name in names if is_marker_name(name, self.zone))
         return [TxtRecord(name, value) for name in marker_names for value in await self.read_txt(name)]
 
+    @override
     async def read_set(self, name: Fqdn) -> TxtSet:
         listing = await self._get_listing()
         if name in self._written:
@@ -60,6 +62,7 @@ class TransferBackend(Rfc2136Backend):
                 return _parse_txt_set(record)
         return EMPTY_SET
 
+    @override
     async def send_update(self, update: dns.update.UpdateMessage, name: Fqdn) -> None:
         listing, self._listing = self._listing, None  # After an error, the zone may be in any state.
         await super().send_update(update, name)

@@ -1,7 +1,5 @@
 """The hosted zones of the user's AWS account, for a migration from external-dns."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Sequence

@@ -1,7 +1,5 @@
 """Aliases to names in their own hosted zone, which Route 53 accepts only if the target has a record set of their type."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter

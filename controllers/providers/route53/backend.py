@@ -1,13 +1,11 @@
 """The lifecycle's `Backend` for Route 53, and the provider's description."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Executor
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Final
+from typing import Final, override
 
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.route53.alias import order_by_target
@@ -106,6 +104,7 @@ class HostedZoneBackend(Backend):
     denials: Denials
 
     @property
+    @override
     def abilities(self) -> BackendAbilities:
         return BackendAbilities(
             zones=self,
@@ -117,9 +116,11 @@ class HostedZoneBackend(Backend):
         )
 
     @property
+    @override
     def account_id(self) -> str:
         return self.client.account_id
 
+    @override
     async def get_zone(self, zone_id: str) -> RemoteZone | None:
         try:
             return self._to_remote(await self._read_zone(zone_id))
@@ -197,6 +198,7 @@ class HostedZoneBackend(Backend):
         else:
             self.denials.record_allowed(Permission.TAGS)
 
+    @override
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         observed = await self.client.list_records(zone.id)
         return Listing([record for records in observed.values() for record in records])
@@ -209,6 +211,7 @@ class HostedZoneBackend(Backend):
             records += await self.client.list_names(zone.id, [name])
         return Listing(records)
 
+    @override
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         changes = order_by_target(changes, zone.id)
         try:

@@ -1,7 +1,5 @@
 """Rate-limited async Route 53 client. It never repeats a write that may have been applied, or returns a partial listing."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import functools
@@ -9,6 +7,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Itera
 from concurrent.futures import Executor
 from contextlib import aclosing
 from dataclasses import dataclass, replace
+from itertools import batched
 from typing import TYPE_CHECKING, Any, Final
 
 import structlog
@@ -304,12 +303,12 @@ class Route53Api:
     async def add_tags(self, zone_id: str, tags: Mapping[str, str]) -> None:
         """Add or update tags, leaving other tags unchanged."""
         pairs = [{"Key": key, "Value": value} for key, value in sorted(tags.items())]
-        for offset in range(0, len(pairs), MAX_TAGS_PER_CALL):
+        for batch in batched(pairs, MAX_TAGS_PER_CALL, strict=False):
             await self._call(
                 "change_tags_for_resource",
                 ResourceType="hostedzone",
                 ResourceId=zone_id,
-                AddTags=pairs[offset : offset + MAX_TAGS_PER_CALL],
+                AddTags=list(batch),
             )
 
     async def _get_page(self, zone_id: str, max_items: int, cursor: Mapping[str, str]) -> Any:

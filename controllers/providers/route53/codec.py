@@ -4,8 +4,6 @@ See "DNS domain name format" and "Supported DNS record types" in the Route 53 De
 `RecordKey`, `Alias`, `Unreadable` and parsed values are hashed into persisted state and must not change.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -88,7 +86,7 @@ class Unreadable:
     text: str
 
 
-ParsedValue = IPv4Address | IPv6Address | bytes | str | tuple[int | str | bytes, ...] | Unreadable
+type ParsedValue = IPv4Address | IPv6Address | bytes | str | tuple[int | str | bytes, ...] | Unreadable
 """A normalized record value; a tuple lists its fields in order. `fingerprint` hashes the repr into persisted state."""
 
 
@@ -263,7 +261,7 @@ CODECS: Final[Mapping[str, Route53Codec]] = {
 _SIMPLE_ROUTING_FIELDS: Final = frozenset({"Name", "Type", "TTL", "ResourceRecords", "AliasTarget"})
 _MEMBER_FIELDS: Final = _SIMPLE_ROUTING_FIELDS | {"SetIdentifier", "HealthCheckId", *POLICY_FIELDS}
 
-ApiRecordSet = Mapping[str, Any]
+type ApiRecordSet = Mapping[str, Any]
 """A ResourceRecordSet in the format of the AWS SDK."""
 
 
@@ -296,7 +294,7 @@ class Alias:
     evaluate_target_health: bool
 
 
-RecordContent = RecordValues | Alias
+type RecordContent = RecordValues | Alias
 
 
 @dataclass(frozen=True, slots=True)
@@ -347,7 +345,7 @@ class Route53Record:
         return self.key.id if self.routing_id is None else f"{self.key.id} {self.routing_id}"
 
 
-ObservedRecords = Mapping[RecordKey, tuple[Route53Record, ...]]
+type ObservedRecords = Mapping[RecordKey, tuple[Route53Record, ...]]
 """All record sets in a hosted zone. A routing policy allows several per key."""
 
 

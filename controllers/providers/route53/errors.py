@@ -4,12 +4,10 @@ AWS error text can contain account IDs, ARNs and the record values of other tena
 message. The text of a refused change or sign-in is kept for the log, without account IDs and ARNs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import Enum, auto
-from typing import Any, Final, Self
+from typing import Any, Final, Self, override
 from xml.etree import ElementTree
 
 from botocore.exceptions import (
@@ -59,6 +57,7 @@ class Route53Error(ProviderError):
         return self
 
     @property
+    @override
     def condition(self) -> ConditionResult:
         if self.reason is Reason.PROVIDER_IDENTITY_NOT_READY:
             # The details describe the identity's roles, so they appear only in its own status.

@@ -3,8 +3,6 @@
 The AWS CLI prints the same results, so the reader of its output calls `convert_record_sets` too.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 Each write is a DELETE and a CREATE in one batch. A DELETE must match exactly, so this acts as compare-and-swap.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

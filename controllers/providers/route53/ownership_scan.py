@@ -5,8 +5,6 @@ Route 53 has no filters, but a listing can start at any name. It sorts names by 
 hexadecimal hash or a fixed word, so they can appear only at some places in that order.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The IAM permissions that an existing hosted zone can do without. The role of external-dns has none of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import StrEnum
 from typing import Final

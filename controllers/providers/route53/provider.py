@@ -1,7 +1,5 @@
 """Wiring of the Route 53 controllers. Imported only when the provider is enabled, because it needs the AWS SDK."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing

@@ -3,8 +3,6 @@
 A *group* is all record sets with one name and type. A RecordSet owns only the set identifiers of its own members.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Final

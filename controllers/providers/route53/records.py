@@ -1,10 +1,8 @@
 """The lifecycle's `Codec` for Route 53, where the unit of change and ownership is a whole record set."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.routing import ROUTING, parse_routing
 from controllers.api.zone_unit import UnitRecordSet
@@ -52,15 +50,19 @@ UNSUPPORTED_POLICY: Final = (
 
 
 class _Route53Peers(RoutingPeers):
+    @override
     def desired_records(self, item: Item) -> Sequence[Route53Record]:
         return desired_sets(item)
 
+    @override
     def set_identifier(self, record: Route53Record) -> str:
         return record.routing_id or ""
 
+    @override
     def find_conflict(self, item: Item, peers: Sequence[Route53Record]) -> str | None:
         return find_group_conflict(desired_sets(item), peers)
 
+    @override
     def with_shared_ttl(self, item: Item, peers: Sequence[Route53Record]) -> Item:
         desired = desired_sets(item)
         ttl_s = find_required_ttl_s(desired, peers)
@@ -111,6 +113,7 @@ class Route53Records(Codec):
         remove_values=_remove_values,
     )
 
+    @override
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
         name = owner_fqdn(OwnerName(source.name), domain)
         try:
@@ -121,6 +124,7 @@ class Route53Records(Codec):
         adoption = Adoption.from_match(match)
         return Item(source, name, record, adoption)
 
+    @override
     def diff(self, item: Item, records: Sequence[Route53Record]) -> Change | None:
         desired = desired_sets(item)
         kept = _find_updatable(records, desired)
@@ -137,23 +141,28 @@ class Route53Records(Codec):
         size = sum((each.size for each in request), BatchSize())
         return Change(item, tuple(request), size, tuple(map(fingerprint, created)), tuple(each.id for each in deleted))
 
+    @override
     def delete(self, item: Item, records: Sequence[Route53Record]) -> Change:
         # A DELETE must match the existing record set exactly, even if it has drifted.
         deletes = tuple(ApiChange(ChangeAction.DELETE, record) for record in records)
         size = sum((each.size for each in deletes), BatchSize())
         return Change(item, deletes, size, deleted_ids=tuple(record.id for record in records))
 
+    @override
     def fingerprints(self, record: Route53Record) -> Sequence[str]:
         return (fingerprint(record),)
 
+    @override
     def cname_target(self, record: Route53Record) -> str | None:
         if record.type != RecordType.CNAME or not isinstance(record.content, RecordValues):
             return None
         return next((value for value in record.content.values if isinstance(value, str)), None)
 
+    @override
     def txt_values(self, record: Route53Record) -> Iterable[bytes]:
         return [octets for octets, _ in txt_values(record)]
 
+    @override
     def members(self, record: Route53Record, candidates: Iterable[Member]) -> Members:
         match record.answer:
             case Alias(dns_name):
@@ -162,6 +171,7 @@ class Route53Records(Codec):
                 return {value_to_member(record.type, value) for value in values}
         return {None}
 
+    @override
     def keeps_targets(self, item: Item, records: Sequence[Route53Record]) -> bool:
         desired = {each.id: each for each in desired_sets(item)}
         return all(record.id in desired and _keeps_targets(desired[record.id], record) for record in records)

@@ -1,7 +1,5 @@
 """Registration of the Route 53 provider."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from functools import partial

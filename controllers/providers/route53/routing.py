@@ -3,13 +3,11 @@
 The rules are those of "ResourceRecordSet" and "GeoLocation" in the Route 53 API Reference.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Annotated, Any, Final, Literal, Self
+from typing import Annotated, Any, Final, Literal, Self, override
 
 from pydantic import Field, model_validator
 
@@ -76,6 +74,7 @@ class MemberWithTtl(SetMember):
 class Route53WeightedMember(SetMember, WeightedMember):
     """An answer for a share of the queries. With a weight of 0, it is a standby for when all others are unhealthy."""
 
+    @override
     def policy_fields(self) -> dict[str, Any]:
         return {"Weight": self.weight}
 
@@ -85,6 +84,7 @@ class FailoverMember(MemberWithTtl):
 
     role: Annotated[Literal["Primary", "Secondary"], Field(description="A Primary needs healthCheckID or an alias.")]
 
+    @override
     def policy_fields(self) -> dict[str, Any]:
         return {"Failover": self.role.upper()}
 
@@ -94,6 +94,7 @@ class LatencyMember(MemberWithTtl):
 
     region: Annotated[str, Field(pattern="^[a-z0-9-]{1,64}$", description="AWS region, such as eu-central-1.")]
 
+    @override
     def policy_fields(self) -> dict[str, Any]:
         return {"Region": self.region}
 
@@ -122,6 +123,7 @@ class GeolocationMember(MemberWithTtl):
             raise ValueError("subdivision requires a country")
         return self
 
+    @override
     def policy_fields(self) -> dict[str, Any]:
         codes = {"ContinentCode": self.continent, "CountryCode": self.country, "SubdivisionCode": self.subdivision}
         return {"GeoLocation": {name: code for name, code in codes.items() if code is not None}}
@@ -130,6 +132,7 @@ class GeolocationMember(MemberWithTtl):
 class MultivalueMember(SetMember):
     """One value of an answer that has up to eight healthy ones."""
 
+    @override
     def policy_fields(self) -> dict[str, Any]:
         return {"MultiValueAnswer": True}
 

@@ -1,7 +1,5 @@
 """Creation and renewal of AWS sessions. These calls block and must run in worker threads."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import os

@@ -1,9 +1,7 @@
 """The format of Route 53's state in a ZoneUnit. Malformed state is treated as absent, so it never grants ownership."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.meta import as_mapping, as_strings
 from controllers.api.routing import MAX_MEMBERS
@@ -30,6 +28,7 @@ OWNS_NOTHING: Final = "nothing"
 class Route53Format(StateFormat):
     """All state is private. The creation token is the CallerReference of CreateHostedZone."""
 
+    @override
     def load_zone(self, stored: StoredZone) -> ZoneState:
         state = stored.unit_state
         zone = as_mapping(state.get("hostedZone"))
@@ -44,6 +43,7 @@ class Route53Format(StateFormat):
             record_changes=_load_change_ids(as_mapping(state.get("pendingRecordSetChange"))),
         )
 
+    @override
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
         fields: dict[str, Any] = {}
         if state.creation_token is not None:
@@ -60,6 +60,7 @@ class Route53Format(StateFormat):
             fields["pendingRecordSetChange"] = {"changeIDs": list(state.record_changes)}
         return StoredZone(public_data, unit_state=fields)
 
+    @override
     def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
         fields = stored.state
         name, record_type = fields.get("name"), fields.get("type")
@@ -80,6 +81,7 @@ class Route53Format(StateFormat):
             return RecordSetState(zone_id, change_id=change_id)
         return RecordSetState(zone_id, intent=Intent((intent,)), change_id=change_id)
 
+    @override
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         fields: dict[str, Any] = {"hostedZoneID": state.zone_id, "name": item.name, "type": item.source.type.value}
         simple_id = RecordKey(*item.name_and_type).id

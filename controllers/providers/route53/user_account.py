@@ -1,7 +1,5 @@
 """The AWS account of whoever runs a command, according to the default credential chain."""
 
-from __future__ import annotations
-
 import asyncio
 
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES

@@ -1,11 +1,9 @@
 """Route53Identity validation, shared by admission and the controller. Spec errors omit ARNs and IDs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, override
 
 from pydantic import ValidationError
 
@@ -40,6 +38,7 @@ class IdentityFieldError:
     allowed: str
     reason: IdentityReason
 
+    @override
     def __str__(self) -> str:
         return f"{self.field}: found {self.found}, expected {self.allowed}"
 

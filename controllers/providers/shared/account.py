@@ -5,8 +5,6 @@ namespace)` in a module named `account`. The function returns an asynchronous co
 `namespace` is the namespace in which dns-api will be installed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

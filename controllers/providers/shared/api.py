@@ -1,7 +1,5 @@
 """Types shared by providers: controller bindings, identity status and zone policies."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

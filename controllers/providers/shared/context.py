@@ -1,7 +1,5 @@
 """The informers, indexes, event recorder and clocks that a provider's controllers share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Tracks the last credential check of each identity and when the next one is due."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from dataclasses import dataclass
 from datetime import timedelta

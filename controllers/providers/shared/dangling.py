@@ -7,8 +7,6 @@ rejects the CNAME and keeps the A record.
 Only targets inside the zone are checked, because the manager's resolver may not see other zones as clients do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
@@ -25,7 +23,7 @@ DANGLING_TARGET: Final = (
 )
 DANGLING: Final = condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{DANGLING_TARGET}.")
 
-_Targets = dict[tuple[str, str], str | None]
+type _Targets = dict[tuple[str, str], str | None]
 """The record sets of a zone, keyed by relative name and type. The value is a CNAME's target, and otherwise None."""
 
 

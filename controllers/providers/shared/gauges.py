@@ -4,8 +4,6 @@ A moving Zone is published at two places, and each place is reconciled separatel
 each would overwrite or remove the value of the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """Mapping from watch events to the keys of the ZoneClasses and Zones to reconcile."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from controllers.api.provider import Provider

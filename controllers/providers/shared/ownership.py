@@ -6,8 +6,6 @@ write to that hosted zone. `ZoneOwners` assigns the hosted zone to one Zone, and
 ProviderConflict.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import StrEnum
 from typing import Annotated, Final

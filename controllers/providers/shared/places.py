@@ -4,8 +4,6 @@ During a move, a Zone is published through two ZoneClasses, and each place has s
 docs/adr/0023-zone-moves.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from controllers.api.zone_unit import ZoneUnit, select_active

@@ -1,7 +1,5 @@
 """How each provider expresses aliases and TTLs in a RecordSet, for the commands that generate RecordSets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

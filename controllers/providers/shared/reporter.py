@@ -8,8 +8,6 @@ reporter write ProviderUnavailable. The reporter also remembers what the current
 informer does not show those writes yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -100,7 +98,7 @@ FINALIZERS_PATH: Final = "/metadata/finalizers"
 DEFAULT_STATUS_DELAYS: Final[Mapping[StatusDelay, float]] = {StatusDelay.PENDING: 0.0, StatusDelay.OUTAGE: 5.0}
 MIN_REQUEUE_S: Final = 0.001
 
-RelatedObjectFunc = Callable[[ObjectKey], ObjectReference]
+type RelatedObjectFunc = Callable[[ObjectKey], ObjectReference]
 
 
 @dataclass(slots=True)

@@ -1,7 +1,5 @@
 """CEL rules that the contracts of several providers share."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.provider import ValidationRule

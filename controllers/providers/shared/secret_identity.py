@@ -1,7 +1,5 @@
 """Helpers for identities whose credential is in a Secret: reading the Secret, and validating the identity."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re
@@ -16,7 +14,7 @@ from lib.kube.objects import ObjectKey
 SECRET_KEY_DESCRIPTION: Final = "a key of a Secret: letters, digits, -, _ and dots, at most 253 characters"
 _SECRET_KEY: Final = re.compile(r"[A-Za-z0-9._-]{1,253}\Z")
 
-Reasons = Mapping[tuple[str, ConditionStatus], Collection[str]]
+type Reasons = Mapping[tuple[str, ConditionStatus], Collection[str]]
 """The valid reasons for each condition type and status."""
 
 

@@ -4,8 +4,6 @@ Such an entry names the object that requested a record, for example `ingress/sho
 that the source controllers already run, and sends no request.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A zone as it was read from a file or a DNS service, before it is converted to RecordSets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -32,7 +30,7 @@ _SERVICE_FEATURES: Final = frozenset(
 UNKNOWN_NAME: Final = "(no name)"
 """The name to report for a skipped record whose owner name cannot be parsed."""
 
-SetKey = tuple[WireName, str]
+type SetKey = tuple[WireName, str]
 """The owner name and the record type that identify a record set."""
 
 

@@ -8,8 +8,6 @@ A patch changes entries by their index in the list. It first tests the name in e
 a stale cache cannot change the wrong entry.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -87,7 +85,7 @@ class ConditionAggregator:
         )
 
 
-ProviderFields = Mapping[str, Any]
+type ProviderFields = Mapping[str, Any]
 """Provider-specific JSON for a status. In a result, None keeps the stored JSON, and an empty mapping removes it."""
 
 TRANSIENT_REASONS: Final = frozenset({Reason.PROVIDER_CHANGE_PENDING, Reason.PROVIDER_UNAVAILABLE})

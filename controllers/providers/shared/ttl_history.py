@@ -5,8 +5,6 @@ that `www` had 192.0.2.1 with a TTL of 600 seconds, and is changed at 12:00. The
 address may be cached until 12:15: the TTL plus five minutes for the change to reach all name servers.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Read the inputs that every provider needs to reconcile a zone, and decide what the reconcile should do."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto

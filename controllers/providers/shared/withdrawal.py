@@ -14,8 +14,6 @@ verification starts again if the RecordWithdrawal or the ZoneClass changes, or a
 fails does not restart the verification.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -167,7 +165,7 @@ class _ObservationState:
         return max(self.ttl_s, MIN_TTL_S)
 
 
-WithdrawalResult = tuple[ConditionStatus, WithdrawalReason, str]
+type WithdrawalResult = tuple[ConditionStatus, WithdrawalReason, str]
 
 
 def build_withdrawal_status(

@@ -5,12 +5,10 @@ provider's registration with the manager, because `dns-api ownership` must work 
 need.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any, Protocol, override
 
 from controllers.providers.shared.source_zone import SourceZone
 from lib.kube.objects import Manifest, ResourceRef
@@ -45,6 +43,7 @@ class AccountName:
     id: str
     name: str = field(default="", compare=False)
 
+    @override
     def __str__(self) -> str:
         return f'{self.vendor} account "{self.name}" ({self.id})' if self.name else f"{self.vendor} account {self.id}"
 

@@ -3,8 +3,6 @@
 The CLI also parses ZoneClass parameters, so this module must not import the code that runs controllers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 from controllers.api.condition import ConditionResult, Reason, condition_false

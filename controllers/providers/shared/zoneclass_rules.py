@@ -1,7 +1,5 @@
 """Provider-independent ZoneClass acceptance checks, and the status patch that reports their result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The zones that external-dns manages through a webhook, for a migration."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from typing import Final

@@ -1,12 +1,10 @@
 """The lifecycle's `Backend` for a webhook endpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 import aiohttp
 
@@ -54,13 +52,16 @@ class WebhookBackend(Backend):
         self._listed_at: datetime | None = None
 
     @property
+    @override
     def abilities(self) -> BackendAbilities:
         return BackendAbilities(ownership=self.ownership_backend, adjust=self.adjust)
 
     @property
+    @override
     def account_id(self) -> str:
         return self._endpoint.name
 
+    @override
     async def get_zone(self, zone_id: str) -> RemoteZone | None:
         """The protocol has no zones. One is taken to exist unless the webhook's domain filter rules it out."""
         domain = self._remote.domain
@@ -73,6 +74,7 @@ class WebhookBackend(Backend):
         name_servers = map(RecordType.NS.model.from_rdata, apex.values if apex is not None else ())
         return RemoteZone(zone_id, tuple(sorted(name_servers)), LIMITS)
 
+    @override
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         history = self._remote.history
         history.expect({_key_of(each) for ids in expected_ids for each in ids})
@@ -100,6 +102,7 @@ class WebhookBackend(Backend):
             return await self._adjust(desired[:middle]) | await self._adjust(desired[middle:])
         return {each.name_and_type: each for each in decode_listing(adjusted, self._remote.domain, self._endpoint)}
 
+    @override
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         await self._remote.write(merge_edits(changes))
         return Receipt()

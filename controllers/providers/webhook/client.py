@@ -1,7 +1,5 @@
 """The HTTP requests of the webhook protocol. Transport and format errors are translated here."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Sequence

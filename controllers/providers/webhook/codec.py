@@ -1,11 +1,9 @@
 """Conversion between record sets and the JSON of the webhook protocol, which calls a record set an endpoint."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import dns.name
 from pydantic import BeforeValidator, Field
@@ -101,6 +99,7 @@ def _is_proxied(records: RRset) -> bool:
 class WebhookCodec(RRsetCodec):
     abilities = replace(RRsetCodec.abilities, is_proxied=_is_proxied)
 
+    @override
     def properties(self, source: UnitRecordSet) -> tuple[tuple[str, str], ...]:
         options = parse_payload(Options, source.options, "options")
         if isinstance(options, str):

@@ -3,8 +3,6 @@
 The protocol has no authentication, so endpoints come only from the manager's flags. A ZoneClass selects one by name.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from enum import StrEnum

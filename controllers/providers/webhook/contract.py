@@ -1,7 +1,5 @@
 """The webhook Provider manifest and its payloads."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 

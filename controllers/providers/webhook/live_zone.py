@@ -1,7 +1,5 @@
 """Reading of a zone through a webhook, for `zone import`, `migrate` and `ownership`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final

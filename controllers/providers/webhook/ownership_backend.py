@@ -1,7 +1,5 @@
 """Storage of ownership TXT records through a webhook. Each owner has its own names, so writers do not race."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Registration and controller wiring of the webhook provider, which the chart disables by default."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from typing import Final

@@ -1,7 +1,5 @@
 """Reading and writing one zone through a webhook, which offers neither complete listings nor conditional writes."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -15,7 +13,7 @@ from controllers.providers.webhook.codec import decode_listing
 from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import RecordType
 
-Key = tuple[str, str]
+type Key = tuple[str, str]
 """A name and a type."""
 
 _CHANGED: Final = "The records at this name changed after they were listed; listing them again."

@@ -1,7 +1,5 @@
 """Access to a zone behind a webhook from the command line."""
 
-from __future__ import annotations
-
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 

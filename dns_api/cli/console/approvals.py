@@ -1,7 +1,5 @@
 """The pages that approve a blocked change, and that remove orphaned records."""
 
-from __future__ import annotations
-
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request

@@ -1,7 +1,5 @@
 """What the pages that write have in common, and the page that creates a zone."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,12 +1,11 @@
 """The Traffic page: what the name servers were asked, as stacked columns over time and as totals."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from itertools import batched
 from typing import Final
 
 from aiohttp import web
@@ -74,8 +73,7 @@ def build_chart(kind: str, intervals: Sequence[Interval]) -> Chart:
         series.append(Series(OTHERS, sum(each.total for each in rest), "plain"))
 
     size, columns = math.ceil(len(intervals) / MAX_COLUMNS), []
-    for start in range(0, len(intervals), size):
-        group = intervals[start : start + size]
+    for group in batched(intervals, size, strict=False):
         counts, duration_s = dict(_add_up(kind, group)), sum(each.duration_s for each in group)
         values = [counts.pop(each.name, 0) for each in rows[:MAX_SERIES]] + ([sum(counts.values())] if rest else [])
         time = format_time(datetime.fromtimestamp(group[-1].end_s, UTC))

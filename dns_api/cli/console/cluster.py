@@ -1,13 +1,11 @@
 """The console's view of the API server."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import insort
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Any, Final, override
 from urllib.parse import quote
 
 from cachetools import LRUCache
@@ -94,13 +92,16 @@ class Cluster(Reader):
         self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
         self._watches: dict[ListRequest, tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
+    @override
     async def compute[Result](self, work: Callable[[], Result]) -> Result:
         return await asyncio.to_thread(work)
 
+    @override
     def _select(self, listed: list[Manifest], where: Selection, requests: Sequence[ListRequest], /) -> list[Manifest]:
         # Every page of a zone lists its cached RecordSets, and checking each again would be most of the page's cost.
         return listed if where.is_applied_by(requests) else super()._select(listed, where, requests)
 
+    @override
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
         running = {request for request, (_, task) in self._watches.items() if not task.done()}
         needed = {each for each in (*running, *requests) if each.ref == full.ref}
@@ -108,6 +109,7 @@ class Cluster(Reader):
             return False
         return full.ref in _WATCHED and (full in running or len(needed) > MAX_WATCHES_PER_KIND)
 
+    @override
     async def _send(self, request: ListRequest) -> list[Manifest]:
         ref, namespace, selector, search = request
         if ref not in _WATCHED or _is_for_name(request) or (search and self._can_search):

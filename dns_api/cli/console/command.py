@@ -1,7 +1,5 @@
 """`dns-api console`: serve the web console with the user's kubeconfig."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """The page that shows doctor's checks, and dismisses or restores the audit's findings."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The DNSSEC page of a hosted zone."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from collections.abc import Mapping

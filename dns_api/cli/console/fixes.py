@@ -1,7 +1,5 @@
 """Find the form or plan for a fix that changes a record. The command of the fix names the record, but not its object."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

@@ -6,8 +6,6 @@ hidden field `was-NAME`, and only the fields that differ from that value count a
 well, nothing is saved, and the form returns with his input and the value that Alice stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The History pages of one zone and of all, and their two ways back: undoing one action, and a rollback."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import partial

@@ -5,8 +5,6 @@ because it would replace the octets that are not UTF-8. The plan repeats both fi
 bytes as the preview.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The pages for update keys. A secret is shown only in the response that creates it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Final

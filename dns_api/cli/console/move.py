@@ -1,7 +1,5 @@
 """The page that moves a zone to another provider, class or server group."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from controllers.api.group import ZONE_CLASSES

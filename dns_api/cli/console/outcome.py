@@ -1,7 +1,5 @@
 """The end of a pending change. outcome.js asks about it for as long as a page shows the change's message."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from dns_api.cli.console.review import report

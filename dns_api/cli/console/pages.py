@@ -1,7 +1,5 @@
 """The list of zones, the export of a zone, and the paging that all lists share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 from urllib.parse import parse_qsl, urlencode

@@ -3,8 +3,6 @@
 The API server answers both questions, and it checks every write itself. Nothing here protects anything.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass

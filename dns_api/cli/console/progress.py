@@ -1,7 +1,5 @@
 """The progress of a long change. The browser names its request in the field `job`, and asks about it while it waits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

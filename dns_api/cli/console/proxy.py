@@ -4,8 +4,6 @@ The proxy proves itself with a secret, as the password of basic authentication. 
 local user can connect from loopback, and the addresses of pods are reused.
 """
 
-from __future__ import annotations
-
 import hmac
 from base64 import b64decode
 from collections.abc import Mapping, Sequence

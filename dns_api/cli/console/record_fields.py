@@ -3,8 +3,6 @@
 Nothing here does I/O. Crafted text is slow to parse, so `record_form.py` calls the parsers in the user's worker thread.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple

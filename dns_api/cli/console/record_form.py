@@ -3,8 +3,6 @@
 The form is a page of its own, which records.js shows inside the table. A link can fill in any of its fields.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

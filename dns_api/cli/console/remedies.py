@@ -5,8 +5,6 @@ Operations and controllers word each fix once, with a command in backticks. Supp
 opens the filled-in form. A command for which the console has no page stays as it is. Nothing here does I/O.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The plan of a rename, which offers to update the records that point at the old name."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """How every page shows, confirms and applies a change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The fields of the record form that edit `options.routing`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The rows of the lists of records: what they show, and their order."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The page that finds records in all zones, and replaces an address or network in them."""
 
-from __future__ import annotations
-
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import record_path
 from dns_api.cli.console.pages import paginate

@@ -1,7 +1,5 @@
 """Pages for secondary zones, and the list of name servers."""
 
-from __future__ import annotations
-
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.forms import EditForm

@@ -1,7 +1,5 @@
 """Deleting, disabling or enabling the records that are selected in the table, and setting their TTL."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.ttl import default_ttl_s

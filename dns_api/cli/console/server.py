@@ -4,8 +4,6 @@ Browsers send a cookie to every port of a host, including servers of other local
 limited to an unguessable path, below which all pages are served.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -133,7 +131,7 @@ class Redirect:
         return "ok" if self.is_success else "info"
 
 
-View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
+type View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
 
 
 @cache

@@ -1,7 +1,5 @@
 """Who is signed in. Everyone has an API client and caches of their own, so the API server decides what they can do."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

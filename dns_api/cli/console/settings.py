@@ -1,7 +1,5 @@
 """Pages that change a zone's settings, or delete or undelete it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from aiohttp import web

@@ -4,8 +4,6 @@ Such a change takes hours or days, during which the Zone is live. So its conditi
 that the change is pending. The keys in its status can.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The record table of a zone. `record_form.py` and `selection.py` handle its edits, and records.js shows them in it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlencode

@@ -1,7 +1,5 @@
 """The pages that give names to a team, or end a claim on a name: grants, evictions and withdrawals."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The page for named tokens and the roles of groups. A token is shown only in the response that creates it."""
 
-from __future__ import annotations
-
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request

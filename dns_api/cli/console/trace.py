@@ -1,7 +1,5 @@
 """The page that explains how a name resolves."""
 
-from __future__ import annotations
-
 from dns_api.cli.console.server import Page, Request
 from dns_api.operations.diagnose.trace.run import TraceRequest, trace_name
 from dns_api.operations.input.values import InputError

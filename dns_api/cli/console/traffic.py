@@ -1,7 +1,5 @@
 """Query counts from the name servers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Mapping, Sequence

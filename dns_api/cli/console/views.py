@@ -1,7 +1,5 @@
 """The page for a Zone's sources and the Zones that it derives records from."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from controllers.api.switches import source_switch

@@ -1,7 +1,5 @@
 """Template filters that show the messages and statuses of operations in the words of the console."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`dns-api doctor`: run the health checks and suggest fixes."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

@@ -1,7 +1,5 @@
 """`dns-api migrate external-dns`: predict a switch from external-dns, and print the chart values for it."""
 
-from __future__ import annotations
-
 import os
 from enum import StrEnum
 from typing import Annotated, Final

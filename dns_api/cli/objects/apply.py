@@ -1,7 +1,5 @@
 """`dns-api apply`: create or update objects with server-side apply."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import aclosing
 from dataclasses import replace

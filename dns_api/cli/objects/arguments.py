@@ -1,7 +1,5 @@
 """Parsing of kubectl-style TYPE and TYPE/NAME arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """`dns-api delete`: delete objects and wait for their finalizers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace

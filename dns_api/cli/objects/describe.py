@@ -1,7 +1,5 @@
 """`dns-api describe`: show an object's spec, conditions and events. Secret values are redacted."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -29,7 +27,7 @@ from lib.kube.discovery import ApiResource
 from lib.kube.errors import Forbidden
 from lib.kube.objects import ObjectKey, ReadOnlyManifest
 
-Rows = list[tuple[str, ...]]
+type Rows = list[tuple[str, ...]]
 
 MAX_ROWS: Final = 60
 MAX_EVENTS: Final = 20

@@ -1,7 +1,5 @@
 """Sorting and formatting of Kubernetes Events, for `dns-api describe`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -10,7 +8,7 @@ from dns_api.standalone.printing.age import format_age
 from lib.base.timestamp import parse_time
 from lib.kube.objects import ResourceRef
 
-Event = Mapping[str, Any]
+type Event = Mapping[str, Any]
 
 EVENTS: Final = ResourceRef("", "v1", "events", "Event")
 HEADERS: Final = ("LAST SEEN", "TYPE", "REASON", "FROM", "MESSAGE")

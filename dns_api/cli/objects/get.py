@@ -1,7 +1,5 @@
 """`dns-api get`: list and watch objects."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import aclosing

@@ -1,13 +1,11 @@
 """`dns-api wait`: wait for a condition or for deletion."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import typer
 
@@ -36,6 +34,7 @@ class ObjectRef:
     kind: ApiResource
     key: ObjectKey
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind.label}/{self.key.name}"
 

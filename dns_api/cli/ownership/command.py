@@ -1,7 +1,5 @@
 """`dns-api ownership`: show, verify, migrate, restore and release ownership records."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass

@@ -1,7 +1,5 @@
 """Consistency findings, output formatting and progress display for `dns-api ownership`."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

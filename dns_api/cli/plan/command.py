@@ -1,7 +1,5 @@
 """`dns-api plan`: preview the result of `dns-api apply`."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated
 

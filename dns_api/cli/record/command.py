@@ -1,12 +1,10 @@
 """`dns-api record`: add, set, delete and list records without writing manifests."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, override
 
 import typer
 from typer.core import TyperCommand
@@ -115,6 +113,7 @@ class RecordArguments:
 class _RecordCommand(TyperCommand):
     """A command that reads negative numbers and the `-all` of an unquoted SPF policy as values."""
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # Typer's context type is private.
         values = [f"\0{each}" if re.fullmatch(r"-all|-[\d.]+m?", each) else each for each in args]
         return super().parse_args(ctx, values)

@@ -1,7 +1,5 @@
 """The lines below a list that explain its Broken, Hidden, Unhealthy and Degraded rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

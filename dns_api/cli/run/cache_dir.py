@@ -1,7 +1,5 @@
 """The default cache directory of `dns-api server`."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Mapping

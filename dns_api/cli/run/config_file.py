@@ -3,8 +3,6 @@
 The file only supplies defaults to the option parser, so a key has the type, limits and checks of its option.
 """
 
-from __future__ import annotations
-
 import difflib
 import errno
 import grp
@@ -17,7 +15,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Final
+from typing import Annotated, Any, ClassVar, Final, override
 
 import typer
 from typer.core import TyperCommand, TyperOption
@@ -43,6 +41,7 @@ class ConfigFileError(typer.BadParameter):
     def __init__(self, path: Path, problem: str) -> None:
         super().__init__(f"{path}: {problem}")
 
+    @override
     def format_message(self) -> str:
         return self.message
 
@@ -77,6 +76,7 @@ class ConfigFileCommand(TyperCommand):
     has_all_options: ClassVar[bool] = True
     """False for a command that parses only some of the options, and so cannot tell which keys are unknown."""
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         given, _, _ = self.make_parser(ctx).parse_args(args=list(args))
         if given.get("help") or given.get("help_all") or ctx.resilient_parsing:
@@ -92,6 +92,7 @@ class ConfigFileCommand(TyperCommand):
         with _blame_file(ctx):
             return super().parse_args(ctx, args)
 
+    @override
     def invoke(self, ctx: Any) -> Any:
         with _blame_file(ctx):
             return super().invoke(ctx)

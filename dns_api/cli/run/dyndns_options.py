@@ -1,7 +1,5 @@
 """The options of the listener for dyndns2 and the PowerDNS API, which `dns-api up` and `dns-api update-gateway` share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated

@@ -4,8 +4,6 @@ All replicas can therefore be ready, and a failover does not wait for Kubernetes
 A relay cannot loop: the holder of a Lease has always seen a later version of it than anyone who names that holder.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing, suppress

@@ -1,9 +1,7 @@
 """Help output that is short by default, and has all options and subcommands on request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import typer
 from typer.core import TyperCommand, TyperGroup
@@ -39,6 +37,7 @@ def build_command_group(name: str, summary: str, *, rare: Collection[str], rare_
     """
 
     class Group(TyperGroup):
+        @override
         def format_commands(self, ctx: Any, formatter: Any) -> None:  # Typer's types are private.
             if is_full_help(ctx):
                 super().format_commands(ctx, formatter)

@@ -1,12 +1,10 @@
 """Logging setup for the long-running commands."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import traceback
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, override
 
 import structlog
 import typer
@@ -72,6 +70,7 @@ def _escape_fields(_logger: object, _level: str, event: structlog.types.EventDic
 class _LibraryHandler(logging.Handler):
     """A handler that forwards standard library log records to structlog."""
 
+    @override
     def emit(self, record: logging.LogRecord) -> None:
         is_cancelled_connect = _is_closed_tls_connection(record) or _is_abandoned_handshake(record)
         level = logging.DEBUG if is_cancelled_connect else record.levelno

@@ -1,7 +1,5 @@
 """`dns-api manager`: run the controller manager."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

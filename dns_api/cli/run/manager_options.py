@@ -1,7 +1,5 @@
 """Provider and source flags for `manager` and `up`, generated from the registrations."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import re
@@ -45,9 +43,9 @@ UP_DEFAULT_PROVIDERS: Final = frozenset(each.name for each in REGISTRATIONS if n
 A provider with an optional SDK is left off. Such an SDK is large, and that of Route 53 would use the machine's own AWS credentials.
 """
 
-ProviderFactory = Callable[[str], tuple[EnabledProvider, ...]]
+type ProviderFactory = Callable[[str], tuple[EnabledProvider, ...]]
 """Builds the enabled providers for a manager namespace, or prints an error and exits."""
-OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
+type OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
 
 
 def with_manager_options[Result](command: Callable[..., Result]) -> Callable[..., Result]:
@@ -64,7 +62,7 @@ def with_up_options[Result](command: Callable[..., Result]) -> Callable[..., Res
 def _with_options[Result](
     command: Callable[..., Result], build_options: OptionFactory, app_options: Iterable[inspect.Parameter]
 ) -> Callable[..., Result]:
-    own = inspect.signature(command, eval_str=True).parameters
+    own = inspect.signature(command).parameters
     options = [option for each in REGISTRATIONS for option in build_options(each)]
     options += app_options
     options += _health_options()

@@ -1,7 +1,5 @@
 """Process-level helpers for the long-running commands."""
 
-from __future__ import annotations
-
 import ctypes
 import gc
 from collections.abc import Iterator

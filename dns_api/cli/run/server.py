@@ -1,7 +1,5 @@
 """`dns-api server`, and the name server options that it shares with `dns-api up`."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable, Iterable, Mapping

@@ -1,13 +1,11 @@
 """`dns-api up`: run all components on this machine."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 from functools import partial
 from pathlib import Path
-from typing import Annotated, Any, Final, get_type_hints
+from typing import Annotated, Any, Final, get_type_hints, override
 
 import typer
 
@@ -128,6 +126,7 @@ class _Settings:
 class _UpCommand(ConfigFileCommand):
     """`up_command` only checks the options, so that a reload can call it again. This class runs the result."""
 
+    @override
     def format_options(self, ctx: Any, formatter: Any) -> None:  # Typer's types are private.
         format_sections(self, ctx, formatter, summaries=_SUMMARIES, titles=_TITLES, section_of=_section_of)
 
@@ -138,6 +137,7 @@ class _UpCommand(ConfigFileCommand):
             typer.echo(f"warning: {file.path}: {key} is ignored, because a flag or variable sets it", err=True)
         return settings
 
+    @override
     def invoke(self, ctx: Any) -> None:
         settings = self.read_settings(ctx)
         if ctx.params["check"]:

@@ -4,8 +4,6 @@ The other options come from the controllers, which take as long to import as eve
 The launcher therefore parses the DNS options first, and imports the whole command while the name servers answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import signal

@@ -1,7 +1,5 @@
 """`dns-api update-gateway`: accept dynamic updates in a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket
@@ -30,7 +28,7 @@ from lib.kube.errors import KubeError
 from lib.kube.leader_election import LeaderElector
 from server.protocol.address import Address
 
-ListenAddress = tuple[str | None, int]
+type ListenAddress = tuple[str | None, int]
 
 
 def update_gateway_command(

@@ -1,7 +1,5 @@
 """`dns-api zone import --apply`: create the zone if necessary, make it equal to the source, and compare the answers."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

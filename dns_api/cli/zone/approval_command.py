@@ -1,7 +1,5 @@
 """`dns-api zone confirm`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

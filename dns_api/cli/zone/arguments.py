@@ -1,7 +1,5 @@
 """The arguments and prompts that the commands for zones share."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 import typer

@@ -1,7 +1,5 @@
 """`dns-api zone`: the list of its subcommands, which are imported only when they run."""
 
-from __future__ import annotations
-
 import importlib
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`dns-api zone evict`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

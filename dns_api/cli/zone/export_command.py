@@ -1,7 +1,5 @@
 """`dns-api zone export`: write a zone, or manifests, as a zone file."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`dns-api zone grant`."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 import typer

@@ -1,7 +1,5 @@
 """`dns-api zone history`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Annotated, Final

@@ -1,7 +1,5 @@
 """`dns-api zone import`: its flags, and the loop over the zones of a source."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """`dns-api zone create` and `delete`, and `dns-api dnssec enable` and `disable`."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`dns-api zone list`. It has its own module, because the imports of the commands that write are slow."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """`dns-api zone move`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 from typing import Annotated
 

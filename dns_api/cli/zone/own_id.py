@@ -1,7 +1,5 @@
 """Telling this installation's ownership entries from those of others, for an import that only prints manifests."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Final

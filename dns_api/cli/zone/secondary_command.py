@@ -1,7 +1,5 @@
 """`dns-api zone convert` and `retransfer`, and the parts of `zone create` for secondary and catalog zones."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path

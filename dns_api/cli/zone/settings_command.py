@@ -1,7 +1,5 @@
 """`dns-api zone show` and `dns-api zone set`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass, fields
 from functools import partial

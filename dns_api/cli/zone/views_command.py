@@ -1,7 +1,5 @@
 """`dns-api zone sources` and `dns-api zone include`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Annotated, Any, Final
 

@@ -1,7 +1,5 @@
 """An update key as the configuration of each client."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Sequence
@@ -19,7 +17,7 @@ from lib.base.address import join_host_port
 from lib.base.untrusted.yaml import KubernetesDumper
 from lib.zonemodel.classless import is_classless_zone
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 _KEA_TIMEOUT_MS: Final = 2000
 """Kea's default of 100 ms leaves no room for a cluster or a busy machine."""
 

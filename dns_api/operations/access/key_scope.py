@@ -1,7 +1,5 @@
 """The names and types of an update key, as people type them. Nothing here does I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

@@ -4,8 +4,6 @@ With `dns-api up`, a credential is a token that the embedded API limits to a nam
 a token of the name servers' ServiceAccount. Either way, it lasts as long as one Secret.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from contextlib import suppress
 from dataclasses import dataclass

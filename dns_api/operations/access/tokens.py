@@ -1,7 +1,5 @@
 """Creating and revoking the named tokens of `dns-api up`, and finding out who the user is."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

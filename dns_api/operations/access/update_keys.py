@@ -1,7 +1,5 @@
 """Creating, reading and deleting UpdateKeys with their Secrets."""
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections import defaultdict
 from collections.abc import Sequence

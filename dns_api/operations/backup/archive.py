@@ -1,7 +1,5 @@
 """Collecting, storing and loading the objects of an installation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -41,7 +39,7 @@ from lib.kube.discovery import list_in_any_version
 from lib.kube.errors import Forbidden, NotFound, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 
-Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
+type Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
 
 MAX_BACKUP_BYTES: Final = 2**30
 FORMAT: Final = "dns-api-backup/1"

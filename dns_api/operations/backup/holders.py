@@ -4,8 +4,6 @@ The ZoneUnits of a backup say which RecordSet had each name, and which of the pr
 writes them back while the controllers are paused. It thus needs no adoption, and the age of a RecordSet decides nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Accessors for the ZoneUnits and RecordSets of a backup, which stay in the form that the API server returned."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Mapping
 
 from controllers.api.group import ZONE_UNITS

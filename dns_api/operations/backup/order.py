@@ -4,8 +4,6 @@ Of two objects that ask for one name, the older one gets it. A restored object h
 creates such rivals one after another, oldest first. It can write RecordSets together if they cannot be rivals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """Pausing the controllers for a restore. `controllers/api/pause.py` describes the two states of the Lease."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress

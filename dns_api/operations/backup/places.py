@@ -1,7 +1,5 @@
 """A restore does not move a zone that exists, because its delegation is not restored. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Restoring a backup while the controllers are paused."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -92,7 +90,7 @@ _TENANT_RESOURCES: Final = (
     SYNC_STATES,
 )
 """The resources that a namespace has in order to use someone else's Zone."""
-_ObjectId = tuple[ResourceRef, ObjectKey]
+type _ObjectId = tuple[ResourceRef, ObjectKey]
 
 
 @dataclass(frozen=True, slots=True)

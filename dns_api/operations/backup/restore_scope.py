@@ -1,7 +1,5 @@
 """The part of a backup that belongs to one zone, and the preview of a restore. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final

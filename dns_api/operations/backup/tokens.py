@@ -1,7 +1,5 @@
 """The named tokens of `dns-api up`. A backup lists them without their digests, so a restore cannot revive a revoked one."""
 
-from __future__ import annotations
-
 import shlex
 from contextlib import suppress
 from dataclasses import replace

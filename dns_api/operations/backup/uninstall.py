@@ -1,7 +1,5 @@
 """The removal of dns-api's finalizers after its controllers are gone. Nothing here prints or contacts a DNS provider."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from functools import partial

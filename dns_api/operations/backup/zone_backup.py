@@ -1,13 +1,11 @@
 """The backup of one zone that is about to be deleted. It has what the deletion removes, as far as the user can read it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import count
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.group import NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
@@ -50,15 +48,19 @@ class SaveBackup(Step):
     file: Path
     erasure: Erasure
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return ()
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         backup = await collect_zone_backup(Reader(context.client, self.namespace), self.zone, self.erasure)
         try:

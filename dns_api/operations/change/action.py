@@ -3,8 +3,6 @@
 Every command that writes loads this module, so it imports the API types only when it marks an object.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """The admission rules of the built-in providers, for commands that check RecordSets without an API server."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from controllers.api.meta import ProviderRef

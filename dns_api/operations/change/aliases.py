@@ -1,7 +1,5 @@
 """An ALIAS as people see it: one record, although it is stored as an A and an AAAA RecordSet with the same target."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from dns_api.operations.change.records import ADDRESSES

@@ -4,8 +4,6 @@ Suppose that `www` is a CNAME to `app`, and a user deletes the only record of `a
 they are and as they would be. Only the second run finds that `www` leads nowhere, so the user gets a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

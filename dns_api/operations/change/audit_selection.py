@@ -7,8 +7,6 @@ Selecting too much only costs time, but selecting too little would change the fi
 names, and ignores views and tenants.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from typing import Final

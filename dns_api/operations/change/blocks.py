@@ -5,8 +5,6 @@ each RecordSet's own status decides. A RecordSet whose deletion is held shows th
 any other. If it goes before the command's watch has begun, the ZoneUnits still show that its records are served.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Sequence
 from contextlib import suppress

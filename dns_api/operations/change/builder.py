@@ -1,7 +1,5 @@
 """Construction of ZoneClass, Zone and RecordSet manifests with stable, unique names."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence

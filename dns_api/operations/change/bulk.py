@@ -1,7 +1,5 @@
 """The one loop that writes many objects, so that every operation has the same concurrency and reports its progress."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext
 from typing import Final

@@ -1,7 +1,5 @@
 """The warnings and rejections that the checks in `checks/` produce when a change is reviewed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """What the objects that `dns-api delete` is given mean for the records of their zones."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -21,7 +19,7 @@ from lib.kube.client import Client
 from lib.kube.errors import Forbidden
 from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 
-Target = tuple[ResourceRef, ObjectKey]
+type Target = tuple[ResourceRef, ObjectKey]
 
 
 @dataclass(frozen=True, slots=True)

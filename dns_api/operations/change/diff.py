@@ -1,7 +1,5 @@
 """The differences that a plan shows, in a form that the CLI and the console can both lay out."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ Suppose that a user imports 300 records in the console, which waits only a few s
 the change is live. Unlike the wait of `outcome.py`, this only reads, so it can be repeated at any time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

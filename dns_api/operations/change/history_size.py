@@ -1,7 +1,5 @@
 """Find out whether an action is too large for the history, so that its plan can say that it cannot be undone."""
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Sequence
 from typing import Any, Final

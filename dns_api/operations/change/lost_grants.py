@@ -4,8 +4,6 @@
 `shop`, whose records then stay published but no longer follow their RecordSets.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Server-side apply of manifests, in the order of their dependencies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence, Set
 from contextlib import suppress

@@ -4,8 +4,6 @@ The command asks before a deletion that the manager would hold, and then marks t
 cannot read enough to tell, nothing is asked or marked, and the manager decides.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial

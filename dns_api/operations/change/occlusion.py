@@ -1,7 +1,5 @@
 """Find the records that a change hides behind a delegation, a DNAME or a child zone, or takes from a wildcard."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from controllers.api.derived import WILDCARD

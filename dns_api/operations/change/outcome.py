@@ -5,8 +5,6 @@ says what has changed. So after any error, the RecordSets are read again, and th
 If they cannot be read, it lists the writes that the API server has acknowledged, and those whose outcome is unknown.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import replace

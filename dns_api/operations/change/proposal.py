@@ -3,8 +3,6 @@
 Building a proposal writes nothing and runs no checks. The `review` module checks the proposal, and then applies it.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -21,7 +19,7 @@ from dns_api.operations.read.objects import StoredZone
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
 
-Wait = Callable[[float], Awaitable[None]]
+type Wait = Callable[[float], Awaitable[None]]
 """A function that waits until a write is in effect.
 
 It takes a timeout in seconds, and raises CommandError on failure.

@@ -1,7 +1,5 @@
 """Say in a plan whether a change puts a name behind Cloudflare's proxy, or takes the name out from behind it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 

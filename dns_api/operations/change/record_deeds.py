@@ -1,7 +1,5 @@
 """What a `Result` says about writes of RecordSets."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 

@@ -1,9 +1,7 @@
 """The changes to record sets as a `Result` reports them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from dns_api.operations.change.diff import compare_changes
 from dns_api.operations.change.records import Change
@@ -28,6 +26,7 @@ class RecordEdit:
     status: str
     obstacle: str = ""
 
+    @override
     def __str__(self) -> str:
         return str(self.change.record)
 

@@ -5,8 +5,6 @@
 that the provider can swap the two records without a gap.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

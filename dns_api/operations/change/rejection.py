@@ -3,8 +3,6 @@
 These users entered a name and values, and have never seen the manifest whose field paths the errors mention.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -6,8 +6,6 @@ disagree. `outcome.py` makes the Result of a plan. An operation without a plan, 
 This module imports no API types, because `dns-api apply` must start quickly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum

@@ -5,8 +5,6 @@ the answer, the command proposes and reviews again. `apply` writes only if the s
 first. So if someone has changed the addresses of `www` in the meantime, nothing is deleted.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass

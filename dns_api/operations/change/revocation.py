@@ -1,10 +1,9 @@
 """Revoking update keys and tokens, one at a time or together with their zone."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import override
 
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key
@@ -73,20 +72,25 @@ class Revocation(Step):
     credentials: Sequence[Credential]
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.credentials
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.REVOKE, str(each)) for each in self.credentials]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         for key in filter(None, (each.key for each in self.credentials)):
             await client.delete(UPDATE_KEYS, **key._asdict(), dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         from dns_api.standalone.tokens import secret_key  # Slow to import.
 

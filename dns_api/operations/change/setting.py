@@ -1,7 +1,5 @@
 """The settings of a zone as people read and type them, and their place in a ZoneClass. Nothing here does I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -308,7 +306,7 @@ SETTINGS: Final = {
     )
 }
 
-Edits = Mapping[str, Sequence[str]]
+type Edits = Mapping[str, Sequence[str]]
 """The text that the user entered, by the name of the setting."""
 
 

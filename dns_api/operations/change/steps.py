@@ -1,12 +1,10 @@
 """The steps that many operations share: writing RecordSets, and patching or awaiting a Zone."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import ZONES
 from dns_api.operations.change.action import current_action
@@ -58,31 +56,39 @@ class WriteRecords(Step):
         return [change for each in self.edits for change in each.changes]
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.changes
 
     @property
+    @override
     def is_undoable(self) -> bool:
         return True
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return describe_changes(self.changes)
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return self.edits
 
+    @override
     def sections(self) -> Sequence[Section]:
         if len(self.edits) == 1:
             return [Section(compare_changes(self.changes))]
         return [Section(compare_changes(each.changes), f"Zone {short_name(each.zone.key)}") for each in self.edits]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [each.new.manifest for each in self.changes if each.new]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         first, _ = split_phases(await check_changes(client, self.changes, self.manager))
         return first
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         client = context.client
         # Write the creations first. The updates and deletions are then close together in time, so that the change guard
@@ -182,6 +188,7 @@ class PatchZone(Step):
         return replace(self, rows=[*self.rows, row]) if row.is_changed else self
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self._changes_spec and self.until is None
 
@@ -190,24 +197,31 @@ class PatchZone(Step):
         return self.zone.spec.declared != self.result.spec.declared
 
     @property
+    @override
     def follows_later(self) -> bool:
         return self._changes_spec and self.until is None
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.SAVE, f"the settings of {self.zone.domain}")] if self._changes_spec else []
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, versions=(self.zone, self.result))]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows, f"Settings of {self.zone.domain}")]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [self.result.manifest]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()  # `build` has already validated the patch in a dry run.
 
+    @override
     async def write(self, context: WriteContext) -> Wait | None:
         stored = await self.store(context.client)
         return as_wait(partial(self.until, context.client, stored)) if self.until else None
@@ -251,15 +265,19 @@ class AwaitRecords(Step):
         unfinished = [each for each in edited if each.status not in finished]
         return [cls(zone, unfinished)] if unfinished else []
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return ()
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         changes = [Change(each, None if each.meta.deleting else each) for each in self.records]
         return partial(wait_unless_blocked, context.client, self.zone, changes)
@@ -280,21 +298,27 @@ class AwaitZone(Step):
     check: Callable[[Manifest | None], WaitState]
     is_declared: bool = False
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return ()
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [self.zone.manifest] if self.is_declared else []
 
+    @override
     async def preview_objects(self, client: Client) -> Sequence[Manifest]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         return as_wait(partial(wait_for, context.client, ZONES, [self.zone.manifest], self.check))
 

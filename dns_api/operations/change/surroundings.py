@@ -9,8 +9,6 @@ surroundings of the targets if those are plain hosts, and if no other record lea
 is reviewed with the whole zone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Waiting until a change to records takes effect."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress

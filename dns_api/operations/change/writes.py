@@ -4,11 +4,10 @@ These commands work on Kubernetes objects and build no Proposal. This module con
 the checks expect.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from typing import override
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.managed_by import find_tool
@@ -108,6 +107,7 @@ class _ReaderBeforeWrites(CachingReader):
         super().__init__(client, namespace)
         self._writes = {ref: _select(writes, ref) for ref in (RECORD_SETS, UPDATE_KEYS, ZONES)}
 
+    @override
     async def list_objects(
         self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING
     ) -> list[Manifest]:

@@ -1,7 +1,5 @@
 """The audit of the zones that a user can read, and the dismissal of findings."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -35,7 +33,7 @@ NOT_DETECTED: Final = "A name that resolves is not reported, even if the account
 DISMISSIBLE: Final = tuple(each for each in Cause if each is not Cause.LIKELY_TYPO)
 LOOKUP_DEADLINE_S: Final = 15.0
 
-RecordsByZone = dict[ObjectKey, list[AuditedRecord]]
+type RecordsByZone = dict[ObjectKey, list[AuditedRecord]]
 
 
 async def audit_names(reader: Reader, names: Collection[str]) -> list[AuditFinding]:

@@ -4,8 +4,6 @@ The console shows a zone's health after every edit. Suppose that the edit delete
 the checks that have looked up that name, such as that of `www CNAME nas`, can have another result now.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Comparing RecordSets with the answers of name servers. Nothing here does I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

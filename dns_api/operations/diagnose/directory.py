@@ -1,7 +1,5 @@
 """The Zones and records that the user can read, as the clients of one view see them. Nothing here does I/O."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterable, Sequence
 

@@ -5,8 +5,6 @@ answers with its own addresses, and to a zone's CAA records it adds its own. A p
 healthy zone as broken. docs/development/cloud-fakes.md gives the source of each exception.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final

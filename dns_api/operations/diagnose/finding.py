@@ -1,7 +1,5 @@
 """The result of every rule and check, which doctor, trace, verify and the console display."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto

@@ -5,8 +5,6 @@ RecordSet in `shop`. A token for the zone reads the record from the ZoneUnit ins
 provider and still say that all is well. There, only the field `allowed` shows that the record is frozen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ This sends no DNS query, so it knows only what follows from the records that the
 reports in their status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

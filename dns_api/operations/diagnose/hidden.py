@@ -1,7 +1,5 @@
 """The rule for a record that is published but never answered. It needs no query."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final

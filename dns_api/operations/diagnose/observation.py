@@ -1,10 +1,8 @@
 """What the observer has seen, as frozen values. The rules need nothing else."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, override
 
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
@@ -20,7 +18,7 @@ MAX_REDIRECTIONS: Final = 11
 """The default limit of Unbound and BIND."""
 NEGATIVE: Final = (AnswerKind.NO_NAME, AnswerKind.NO_DATA)
 
-Answers = Mapping[str, Answer]
+type Answers = Mapping[str, Answer]
 """One server's answers by record type."""
 
 
@@ -38,6 +36,7 @@ class Authority:
     targets: Sequence[Target] = ()
     is_delegated: bool = True
 
+    @override
     def __str__(self) -> str:
         return self.domain or "the root"
 
@@ -255,6 +254,7 @@ class Link:
     record: Record | None
     value: str = ""
 
+    @override
     def __str__(self) -> str:
         return f"the {self.kind} record of {self.source.name}"
 
@@ -324,7 +324,7 @@ class ClientAnswers:
     chosen_resolvers: Sequence[Address]
 
 
-Observation = ZoneObservation | Lookup | Chain | EndlessChain | ClientAnswers
+type Observation = ZoneObservation | Lookup | Chain | EndlessChain | ClientAnswers
 
 
 def _cname_target(answers: Answers) -> str | None:

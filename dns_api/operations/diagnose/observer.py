@@ -3,8 +3,6 @@
 `Observer.open` derives the user's limits from their reader, so no command or page can forget them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Sequence

@@ -3,8 +3,6 @@
 This can find too much, because it compares only names, and ignores views and tenants.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

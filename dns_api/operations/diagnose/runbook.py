@@ -1,7 +1,5 @@
 """What the reasons in the status of an object mean, and what to do about each."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Comparing a zone's records with the answers of its name servers."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence

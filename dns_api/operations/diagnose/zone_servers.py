@@ -4,8 +4,6 @@ A zone has two kinds of servers. The *direct* ones are known to its provider: th
 installation, or that the ZoneClass lists. The *published* ones are in its NS records, and are those that resolvers use.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -13,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from ipaddress import ip_address, ip_network
-from typing import Final
+from typing import Final, override
 
 import dns.exception
 import dns.message
@@ -150,6 +148,7 @@ class Target:
     is_direct: bool = False
     is_published: bool = False
 
+    @override
     def __str__(self) -> str:
         return self.name if self.name == str(self.address) else f"{self.name} ({self.address})"
 
@@ -168,6 +167,7 @@ class Unasked:
     is_fault: bool = False
     is_example: bool = False
 
+    @override
     def __str__(self) -> str:
         return f"{self.name} was not queried, because {self.reason}"
 
@@ -581,7 +581,8 @@ async def find_tcp_error(address: Address, domain: str) -> str:
     """Return the error from a TCP query, or an empty string on success."""
     query = dns.message.make_query(domain, dns.rdatatype.SOA)
     try:
-        await asyncio.wait_for(query_over_tcp(address, query), TIMEOUT_S)
+        async with asyncio.timeout(TIMEOUT_S):
+            await query_over_tcp(address, query)
     except EOFError:
         return "the server closed the connection"
     except (OSError, dns.exception.DNSException) as error:

@@ -1,12 +1,10 @@
 """Who has last edited each record set of a zone, for a plan that keeps or takes back such edits."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from dns_api.operations.change.records import Change
 from dns_api.operations.history.reading import read_visible_history
@@ -17,7 +15,7 @@ from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
 
 _MAX_LISTED: Final = 10
-Subject = tuple[str, str, str]
+type Subject = tuple[str, str, str]
 """The namespace, the relative name and the type of a record set."""
 
 
@@ -30,6 +28,7 @@ class Edit:
     time: str
     message: str | None
 
+    @override
     def __str__(self) -> str:
         return f"by {self.by} at {self.time[:16]}Z" + (f" ({self.message})" if self.message else "")
 

@@ -4,8 +4,6 @@ Suppose that `alice` deletes 300 records while `bob` adds one. The stored revisi
 9 for `bob`. The entries are 9, "Created www A", and 10, "Deleted 300 record sets". Nothing here does I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The histories of all zones that the user can read, as one list of actions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The writes that return RecordSets to an earlier state. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Reading a zone's stored revisions."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress

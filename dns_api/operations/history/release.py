@@ -4,14 +4,12 @@ Suppose that an import has adopted the production zone. Its entry in the history
 deleting the records would erase the zone, although the records existed before the import.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import KEEP_RECORDS, RECORD_SETS
 from controllers.api.release import AdoptionOutcome, read_adoption_outcome, trial_value
@@ -136,25 +134,31 @@ class ReleaseRecords(Step):
         return sorted([*self.unchanged, *self.restored], key=lambda each: (name_order(each.fqdn), each.type))
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not (self.unchanged or self.restored)
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [] if self.is_empty else [Deed(Verb.RELEASE, pluralize(len(self.records), "record set"))]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         remark = "stays at the provider, and is no longer managed"
         return [Section([Row(each.fqdn, each.type, (), (), [remark]) for each in self.records])]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         for record in {each.key.namespace: each for each in self.unchanged}.values():
             await _ask_to_keep(client, record, is_trial=True, dry_run=True)
             await client.delete(RECORD_SETS, **record.key._asdict(), dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         client = context.client
 

@@ -4,8 +4,6 @@ Suppose that revision 1 adds a verification value to `@ TXT`, and revision 2 an 
 only the verification value. If revision 2 had replaced that value instead, the record set would be left as it is.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

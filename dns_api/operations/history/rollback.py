@@ -1,11 +1,9 @@
 """Proposing a return of a zone's records to an earlier state, for a rollback and for the undoing of one action."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.action import read_stamp
 from controllers.api.group import NAMESPACES, RECORD_SETS
@@ -43,6 +41,7 @@ class Restore(WriteRecords):
 
     released: frozenset[ObjectKey] = frozenset()
 
+    @override
     async def _wait(self, context: WriteContext, written: Sequence[Change], timeout_s: float) -> None:
         await super()._wait(context, [each for each in written if each.record.key not in self.released], timeout_s)
 
@@ -55,6 +54,7 @@ class RollBack(Restore):
     trimmed: Sequence[str] = ()
 
     @property
+    @override
     def shortfall(self) -> CommandError | None:
         """The error to report after the writes, if missing history prevents a part of the rollback."""
         if not self.trimmed:

@@ -1,7 +1,5 @@
 """Which edits are routine: those that do little harm if they are wrong, and that their author can undo."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Final
 
@@ -14,7 +12,7 @@ from dns_api.operations.change.review import Plan
 from lib.kube.errors import KubeError
 from lib.zonemodel.records import RecordType
 
-IsPermitted = Callable[[Permission], Awaitable[bool]]
+type IsPermitted = Callable[[Permission], Awaitable[bool]]
 _CRITICAL_TYPES: Final = (RecordType.NS, RecordType.DS, RecordType.MX)
 """A mistake in these loses a whole subtree or mail, and an undo brings back neither cached answers nor bounced mail."""
 

@@ -1,7 +1,5 @@
 """The edits of settings in the history: how they are shown, and the command that sets an earlier value."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterable, Iterator, Sequence

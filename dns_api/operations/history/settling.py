@@ -4,8 +4,6 @@ A saved edit reaches the history only after the manager has judged it. An undo t
 first part of an action or, if it looks for the latest action, the one before it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The state that each RecordSet had before some changes of the history. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -4,8 +4,6 @@ Suppose that revision 7 deletes `www` and revision 8 adds `mail`. Undoing 7 brin
 chooses the action and builds the proposal. `reversal.py` decides about the record sets that others have edited since.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from collections.abc import Container, Iterator, Sequence

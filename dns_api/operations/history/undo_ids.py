@@ -4,8 +4,6 @@ An ID has eight digits that follow from the action that is taken back. The other
 back itself or, if it is limited to one name, follow from that name.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterator
 from contextlib import suppress

@@ -1,11 +1,9 @@
 """Proposing an import: create the zone if necessary, and make it equal to the source."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.group import ZONES
@@ -107,25 +105,31 @@ class ImportRecords(Step):
     expected_domains: frozenset[str] = frozenset()
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.records.changes
 
     @property
+    @override
     def is_undoable(self) -> bool:
         return True
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return describe_changes(self.records.changes)
 
+    @override
     def effects(self) -> Sequence[Effect]:
         effect = Effect(
             self.zone, self.records.changes, is_chosen=self.is_chosen, expected_domains=self.expected_domains
         )
         return [replace(effect, restated=self.records.unchanged_names)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         changes = self.records.changes
         knows_rules = find_registration(self.zone.spec.provider.name) is not None
@@ -136,6 +140,7 @@ class ImportRecords(Step):
         validated = await check_changes(client, changes, self.field_manager)
         return () if _is_new(self.zone) else validated
 
+    @override
     async def write(self, context: WriteContext) -> Wait | None:
         client, on_progress = context.client, context.on_progress
         zone = self.zone

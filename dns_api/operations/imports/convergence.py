@@ -1,7 +1,5 @@
 """The changes that make a zone equal to an imported one. Nothing here prints or writes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -4,11 +4,9 @@ The manager first transfers any newer zone. The copy's records then become Recor
 served, and the provider switches in one snapshot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import ConditionType, Reason
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
@@ -58,20 +56,25 @@ class StageRecords(ImportRecords):
     """Write the copy's records as RecordSets, and wait until the provider has them all."""
 
     @property
+    @override
     def is_undoable(self) -> bool:
         return False
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return ()  # The records are served already. They are a part of the conversion.
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         written = [each.record for each in self.records.changes]
         return [each.manifest for each in (*written, *self.records.unchanged)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await check_changes(client, self.records.changes, FIELD_MANAGER)
         return ()  # A prediction would be about the secondary zone.
 
+    @override
     async def write(self, context: WriteContext) -> None:
         stored = await apply_changes(
             context.client, self.records.changes, FIELD_MANAGER, on_progress=context.on_progress
@@ -95,15 +98,19 @@ class CheckCopy(Step):
     copy: ZoneData
     problem: str
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return ()
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         if not self.problem:
             await refresh_copy(context.client, self.zone, context.timeout_s)
@@ -125,18 +132,23 @@ class BecomePrimary(Step):
     zone: StoredZone
     has_losses: bool
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CONVERT, f"{self.zone.domain} to a primary zone")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def preview_objects(self, client: Client) -> Sequence[Manifest]:
         return [await client.patch_merge(ZONES, {"spec": {"secondary": None}}, **self.zone.key._asdict(), dry_run=True)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()  # The review also calls `preview_objects`, which is a dry run.
 
+    @override
     async def write(self, context: WriteContext) -> None:
         # Without losses, the provider checks once more, in case the primary has added a record in the meantime.
         if self.has_losses:

@@ -1,7 +1,5 @@
 """The admission rules for RecordSets that are exported although no controller has accepted them, such as those in files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from controllers.core.providercontract.contract import Contract

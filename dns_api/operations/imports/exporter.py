@@ -1,7 +1,5 @@
 """Conversion of Zone and RecordSet manifests to zone data."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

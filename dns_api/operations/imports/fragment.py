@@ -4,8 +4,6 @@ A mail service lists the records that it needs, and knows nothing of the other v
 replaced whole record sets, the SPF policy at the apex would remove the verification value of another service.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """Reading everything that an export of a zone needs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES

@@ -4,11 +4,10 @@ These records are settings of the ZoneClass, and not RecordSets. An import raise
 the zone alone, and takes the other settings only on request. It reports what the zone will not have.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from typing import override
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES
 from controllers.api.zone_class import ZoneClass
@@ -49,27 +48,34 @@ class PatchHeader(Step):
     parameters: Manifest
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.parameters
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.SAVE, f"the SOA and NS settings of {self.zone.domain}")] if self.parameters else []
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     def sections(self) -> Sequence[Section]:
         return ()  # What is served also depends on the RecordSets, so their step shows it.
 
+    @override
     async def preview_objects(self, client: Client) -> Sequence[Manifest]:
         with suppress(Forbidden):  # A review for a user who may only read gets this far.
             return await self._patch(client, dry_run=True)
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await self._patch(client, dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         await self._patch(context.client, dry_run=False)
 

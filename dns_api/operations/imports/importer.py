@@ -1,7 +1,5 @@
 """Conversion of zone data to manifests. Records are validated with the admission rules, and every skip is reported."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Names that have evidently lost their trailing dot, so that the zone's domain was appended to them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final

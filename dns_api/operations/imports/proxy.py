@@ -4,8 +4,6 @@ Most sources cannot say whether a record is proxied. Such a source must not publ
 so the name stays proxied. Only a source that marks a record as not proxied turns the proxy off.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.proxy import leaves_proxy_open

@@ -1,12 +1,10 @@
 """What an import may delete: only the record sets that its source is known to lack, and not too many without consent."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from math import ceil
-from typing import Final
+from typing import Final, override
 
 from controllers.api.deletion_protection import is_mass_deletion
 from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkippedRecordSet, SkipReason
@@ -38,6 +36,7 @@ class PrunedShare:
     deleted: int = 0
     total: int = 0
 
+    @override
     def __str__(self) -> str:
         return f"{self.deleted:,} of {pluralize(self.total, 'record set')} ({self.percent}%)"
 

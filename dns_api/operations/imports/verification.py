@@ -1,7 +1,5 @@
 """Comparing the answers of an imported zone's name servers with its records."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.server_group import is_private

@@ -1,7 +1,5 @@
 """Zone transfers from a server that the user names, and the address and TSIG key to use for it."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Reading the arguments of an installed container."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Loading of the manifests that a user names as files, directories or standard input."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from lib.kube.documents import Document, DocumentError, parse_sources, select_definitions

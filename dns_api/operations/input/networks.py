@@ -1,15 +1,13 @@
 """Recognition of the addresses and networks in a search term, a record's value or a reverse name."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 from typing import Final
 
-Address = IPv4Address | IPv6Address
-Network = IPv4Network | IPv6Network
+type Address = IPv4Address | IPv6Address
+type Network = IPv4Network | IPv6Network
 _SEPARATORS: Final = re.compile(r"""[\s"',;=()\[\]]+""")
 _SPF_PREFIX_OR_PORT: Final = re.compile(
     r"^[-+~?]?ip[46]:|(?<=\.\d):\d+$|(?<=\.\d\d):\d+$|(?<=\.\d\d\d):\d+$", re.IGNORECASE

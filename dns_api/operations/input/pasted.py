@@ -1,7 +1,5 @@
 """Record values as people copy them from a zone file, such as a DKIM key in parentheses over several lines."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

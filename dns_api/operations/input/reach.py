@@ -1,7 +1,5 @@
 """The words with which people say whether a zone is public or private."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.zone import ReachableFrom

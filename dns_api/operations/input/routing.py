@@ -1,7 +1,5 @@
 """Editing and display of a RecordSet's `options.routing`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -27,8 +25,8 @@ from dns_api.operations.input.values import InputError
 from dns_api.operations.output.escaping import escape_line
 from lib.zonemodel.records import RecordBodies, RecordType
 
-Spec = Mapping[str, Any]
-Member = dict[str, Any]
+type Spec = Mapping[str, Any]
+type Member = dict[str, Any]
 
 OFF: Final = "off"
 POLICIES: Final = ("weighted", "failover", "latency", "geolocation", "multivalue")

@@ -1,7 +1,5 @@
 """Parsing of names, TTLs and record data as people type them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -28,7 +26,7 @@ ALIAS: Final = "ALIAS"
 DEFAULT: Final = "default"
 """The word that resets a setting."""
 AUTO_TTL: Final = "auto"
-Ttl = int | Literal["auto"]
+type Ttl = int | Literal["auto"]
 """The TTL of a record in seconds, or AUTO_TTL to let the provider choose."""
 _URL: Final = re.compile(
     r"(?P<scheme>[a-z][a-z0-9+.-]*+://(?:[^/@]*+@)?)?(?P<host>[^\s/:?#@]++)(?::\d++)?(?:[/?#]\S*)?", re.IGNORECASE

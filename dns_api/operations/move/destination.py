@@ -1,7 +1,5 @@
 """The ZoneClass that a zone moves to, and what the zone takes over there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import count, zip_longest

@@ -1,7 +1,5 @@
 """What the controller cannot know about a move: the registrar's delegation, and records that only a provider has."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final

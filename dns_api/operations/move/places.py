@@ -1,7 +1,5 @@
 """The two places of a moving zone, each in the form of a Zone that is only there."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ All raise CommandError or KubeError. A Zone that a tool manages is refused with 
 `is_preview` promises that the proposal will not be applied.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final

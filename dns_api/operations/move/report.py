@@ -1,7 +1,5 @@
 """The progress of a move, and what its owner must do next."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,10 +1,9 @@
 """The writes of a move: a class for the destination, and the Zone's `spec.moves`. The controller does the rest."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
+from typing import override
 
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase, MoveStep
@@ -35,19 +34,24 @@ class CreateClass(Step):
     zone_class: Manifest | None
     connection: Connection | None
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CREATE, f"ZoneClass {ObjectKey.parse(each)}") for each in self.manifests()]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [self.zone_class] if self.zone_class else []
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await self._store(client, dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         stored = await self._store(context.client, dry_run=False)
         # Until then, the move would be refused. If the class is never accepted, the move's status says why.
@@ -66,23 +70,29 @@ class DeclareMove(Step):
     patch: PatchZone
     goal: MoveStep
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         goals = {MoveStep.PREPARE: "start", MoveStep.CANCEL: "cancellation"}
         subject = f"the {goals.get(self.goal, 'end')} of the move of {self.patch.zone.domain}"
         return [] if self.patch.is_empty else [Deed(Verb.REQUEST, subject)]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return self.patch.effects()
 
+    @override
     def sections(self) -> Sequence[Section]:
         return self.patch.sections()
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return self.patch.manifests()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return await self.patch.validate(client, is_thorough=is_thorough)
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         if not self.patch.is_empty:
             await self.patch.store(context.client)

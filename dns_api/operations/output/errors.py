@@ -1,7 +1,5 @@
 """The errors of operations, and the wording of errors from the API server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Escaping of control characters in text that other people wrote."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

@@ -1,7 +1,5 @@
 """Writing the files that a user asks for, such as a backup or an export."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

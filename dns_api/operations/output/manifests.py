@@ -1,11 +1,9 @@
 """Manifests as a YAML stream or a JSON List."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any, Final, override
 
 import orjson
 import yaml
@@ -34,6 +32,7 @@ def dump_yaml(documents: Sequence[object]) -> str:
 class _Dumper(yaml.CSafeDumper):
     """A YAML dumper that never emits anchors or aliases."""
 
+    @override
     def ignore_aliases(self, data: object) -> bool:
         return True
 

@@ -1,7 +1,5 @@
 """Remarks that an operation makes while it runs. The front end decides how to show them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -16,7 +14,7 @@ class Notice:
     is_warning: bool
 
 
-Listener = Callable[[Notice], None]
+type Listener = Callable[[Notice], None]
 
 _listener: ContextVar[Listener] = ContextVar("notice_listener")
 

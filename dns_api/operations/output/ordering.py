@@ -1,7 +1,5 @@
 """The order in which names are listed."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

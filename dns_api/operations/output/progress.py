@@ -1,10 +1,8 @@
 """Progress reports of long operations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
-ProgressCallback = Callable[[str, int, int], None]
+type ProgressCallback = Callable[[str, int, int], None]
 """Receives the description of the current step, and its numbers of finished and total items."""
 
 

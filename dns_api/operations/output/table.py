@@ -1,7 +1,5 @@
 """Text tables in the style of kubectl."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The readable form of internationalized names. It is shown beside the ASCII form, because letters can look alike."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

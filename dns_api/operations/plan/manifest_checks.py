@@ -1,7 +1,5 @@
 """Run the checks for `dns-api plan`, so that manifests get the same warnings as the equivalent command."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Text and JSON output for `dns-api plan`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Read the cluster's objects and build the report that `dns-api plan` prints for a set of manifests."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ run, each manifest sees the objects of the earlier manifests. So a RecordSet can
 run creates.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 `dns-api up` filters a list for such a user. Kubernetes refuses the list, so there each namespace is read on its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The records that come from a zone's settings instead of RecordSets: SOA, NS and the name servers' addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Evaluation and formatting of status conditions for `wait`, `delete`, `describe` and `doctor`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
@@ -22,7 +20,7 @@ _SOURCE_KINDS: Final = frozenset(
 """Sources that never get a Programmed condition. A Gateway has one from its own controller."""
 
 
-Observe = Callable[[ReadOnlyManifest], None]
+type Observe = Callable[[ReadOnlyManifest], None]
 """Receives each version of an object that a wait sees."""
 
 
@@ -85,7 +83,7 @@ class DeletionGoal:
         )
 
 
-Goal = ConditionGoal | DeletionGoal
+type Goal = ConditionGoal | DeletionGoal
 
 
 def get_conditions(obj: ReadOnlyManifest) -> list[dict[str, Any]]:

@@ -1,7 +1,5 @@
 """The RFC 2136 provider, which connects a zone to an existing primary server."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.group import GROUP, VERSION

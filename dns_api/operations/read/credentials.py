@@ -3,11 +3,10 @@
 They refer to their Zone by name. They therefore outlive it, and work for the next Zone of that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import override
 
 from controllers.api.group import ZONES
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, is_part_of, parse_update_key
@@ -31,6 +30,7 @@ class Credential:
     key: ObjectKey | None = None
     group: str = ""
 
+    @override
     def __str__(self) -> str:
         if self.key:
             return f"the update key {self.key}"

@@ -1,7 +1,5 @@
 """The resource types that an API server offers, by the names that kubectl accepts for them."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable
 from typing import Final

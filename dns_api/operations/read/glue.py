@@ -4,8 +4,6 @@ A RecordSet with the same name and type replaces them, and they return when it i
 RecordSets would hide both changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from ipaddress import ip_address
 

@@ -1,7 +1,5 @@
 """The deletions that a safeguard holds. Their RecordSets are gone, so only the ZoneUnits show that they are served."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any

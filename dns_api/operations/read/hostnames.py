@@ -1,7 +1,5 @@
 """The states of the hostnames that Services, Ingresses and routes request, as far as the user can read them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass

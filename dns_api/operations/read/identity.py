@@ -1,7 +1,5 @@
 """Who the user is, according to the API server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 

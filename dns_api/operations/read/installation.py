@@ -1,7 +1,5 @@
 """Discovery of an installation's object names and addresses."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Where a zone's records are published, in words for a prompt."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.api.zone_class import ZoneClass

@@ -1,7 +1,5 @@
 """Accessors for objects that stay in the form in which the API server returned them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

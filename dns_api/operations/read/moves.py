@@ -1,7 +1,5 @@
 """What a Zone's status says about its latest move."""
 
-from __future__ import annotations
-
 from controllers.api.move import MovePhase, MoveStatus, MoveStep
 from controllers.api.zone import pending_move
 from dns_api.operations.output.escaping import escape_line

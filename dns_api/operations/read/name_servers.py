@@ -1,7 +1,5 @@
 """The name servers of an installation, and their state."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,11 +1,9 @@
 """Typed objects as the API server stores them. Code reads their fields, and uses the manifest only to write them back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, override
 
 from pydantic import ValidationError
 
@@ -170,6 +168,7 @@ class SharedZone(StoredZone):
         return SharedZone(ObjectMeta(key.name, key.namespace), spec, ZoneStatus(), manifest)
 
     @property
+    @override
     def class_key(self) -> ObjectKey:
         raise self.unreadable_error()
 
@@ -185,6 +184,7 @@ class Malformed:
     key: ObjectKey
     problem: str
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind} {self.key} is malformed ({self.problem}); correct its manifest, or remove it with `dns-api delete`"
 

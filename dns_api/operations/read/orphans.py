@@ -1,7 +1,5 @@
 """What a Zone's status says about ownership tracking, at its active place and at the destination of a move."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.api.ownership import OwnershipStatus, format_orphans

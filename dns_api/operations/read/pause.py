@@ -1,7 +1,5 @@
 """Finding out whether a restore keeps the controllers paused."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from controllers.api.group import LEASES

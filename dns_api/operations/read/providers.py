@@ -1,7 +1,5 @@
 """What commands learn about providers from their registrations."""
 
-from __future__ import annotations
-
 from controllers.providers.hosted.registration import HOSTED
 from controllers.providers.registration import ProviderRegistration
 from controllers.providers.shared.record_style import RecordStyle

@@ -1,7 +1,5 @@
 """The setting of Cloudflare's proxy, as lists of records show it."""
 
-from __future__ import annotations
-
 from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.traits import traits_of
 from dns_api.operations.read.apex import ApexRecord

@@ -1,7 +1,5 @@
 """The records that the name servers have for a hosted zone. A secondary or catalog zone has no others."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Read what `controllers.api.exposed_zones` needs to find private zones on the name servers of public ones."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import aclosing, suppress
 from typing import Final

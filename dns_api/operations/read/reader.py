@@ -4,11 +4,9 @@ An object that the user cannot read has a *partial* manifest, which is built fro
 Partial manifests are never written or printed. Such a Zone is a SharedZone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing, nullcontext, suppress
-from typing import Any
+from typing import Any, override
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
@@ -276,9 +274,11 @@ class CachingReader(Reader):
         self._denials: dict[tuple[ResourceRef, str], Forbidden] = {}
         self._tenant_zones: list[StoredZone] | None = None
 
+    @override
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
         return full in self._lists
 
+    @override
     async def _send(self, request: ListRequest) -> list[Manifest]:
         wider = request._replace(search=())
         for each in (request, wider):
@@ -295,6 +295,7 @@ class CachingReader(Reader):
         self._lists[request if self._can_search else wider] = listed
         return listed
 
+    @override
     async def _list_tenant_zones(self) -> list[StoredZone]:
         if self._tenant_zones is None:
             self._tenant_zones = await super()._list_tenant_zones()

@@ -1,7 +1,5 @@
 """A record set as scripts get it, from `dns-api record list` and in the result of a change."""
 
-from __future__ import annotations
-
 from controllers.api.reverse import PtrChoice
 from dns_api.operations.input.routing import routing_of
 from dns_api.operations.read.objects import StoredZone

@@ -1,7 +1,5 @@
 """What a zone's parent must publish, as instructions for the registrar."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

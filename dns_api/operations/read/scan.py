@@ -1,7 +1,5 @@
 """Keep doctor's memory small. With `kubectl exec`, it shares the manager's limit, and exceeding that kills both."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """Finding records by their name or value, or by the addresses that they contain. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from ipaddress import ip_network

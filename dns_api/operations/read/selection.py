@@ -1,7 +1,5 @@
 """Which objects of a kind to read, so that the cost of a command does not depend on unrelated zones (ADR 0025)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address

@@ -1,7 +1,5 @@
 """Lookup of Zones and their records, with owner and status."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -9,7 +7,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, override
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason, is_blocked
 from controllers.api.derived import (
@@ -355,6 +353,7 @@ class Record(StoredRecordSet):
     has_revoked_key: bool = False
     """Whether a dynamic update wrote it, but no key can change it any more."""
 
+    @override
     def __str__(self) -> str:
         return f"{self.fqdn} {self.type}"
 

@@ -1,7 +1,5 @@
 """Which features of an installation are off, and what to tell a user who needs one."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

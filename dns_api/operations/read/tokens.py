@@ -1,7 +1,5 @@
 """Listing the named tokens of `dns-api up`."""
 
-from __future__ import annotations
-
 from controllers.api.group import SECRETS
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.installation import is_embedded_api

@@ -1,7 +1,5 @@
 """The ownership tracking that commands turn on in a ZoneClass."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from typing import Final

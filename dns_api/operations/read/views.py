@@ -1,7 +1,5 @@
 """What makes a Zone one view of its domain: its server group and the Zone that it includes."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Final

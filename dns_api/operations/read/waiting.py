@@ -1,7 +1,5 @@
 """Watching objects until they reach a goal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import aclosing, suppress

@@ -1,7 +1,5 @@
 """Warnings from the API server, which become notices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """The DNS services whose zones can be read with the credentials of the user."""
 
-from __future__ import annotations
-
 import pkgutil
 from collections.abc import Iterator
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Where commands keep the backups of deleted zones on this machine."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import Final

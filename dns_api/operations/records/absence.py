@@ -1,7 +1,5 @@
 """Deletions that accept an absent record, so that a script can repeat them. A mistyped value is still an error."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from dns_api.operations.change.records import Change

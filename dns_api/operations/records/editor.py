@@ -4,8 +4,6 @@ Suppose that `www` has an A record, and a user sets `www` to a CNAME. `ZoneEdito
 CNAME, and delete the A record. `dns_api.operations.change` reviews and writes them.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ Suppose that example.com has moved from Route 53 to Cloudflare. Existing RecordS
 An edit that only Cloudflare can express, such as turning on the proxy, needs a new RecordSet that names Cloudflare.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from dataclasses import replace
 from itertools import count

@@ -1,7 +1,5 @@
 """Reading only as much of a zone as the edit of one name needs."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Sequence
 
 from controllers.api.group import RECORD_SETS

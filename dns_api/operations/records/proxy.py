@@ -1,7 +1,5 @@
 """Apply a user's choice of TTL and of Cloudflare's proxy to a record. The proxy requires the automatic TTL."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

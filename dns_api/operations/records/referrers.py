@@ -3,8 +3,6 @@
 Suppose that `mail A` becomes `smtp A`. The MX record of the zone, and `imap CNAME mail`, would lose their target.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress

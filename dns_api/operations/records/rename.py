@@ -1,9 +1,8 @@
 """Giving a record set another name. A RecordSet's `spec.name` is immutable, so a new RecordSet replaces the old one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import override
 
 from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
@@ -38,6 +37,7 @@ class RenameRecord(WriteRecords):
     new: Sequence[Record]
     referrers: Sequence[Effect] = ()
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         renames = [Deed(Verb.RENAME, f"{old} to {new.fqdn}") for old, new in zip(self.old, self.new, strict=True)]
         return [*renames, *WriteRecords(self.referrers, self.manager).deeds()]
@@ -49,6 +49,7 @@ class RenameRecord(WriteRecords):
         others = [each for each in referrers if each.zone.key != self.zone.key]
         return replace(self, edits=[Effect(self.zone, own), *others], referrers=referrers)
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         """Raise UnfinishedRenameError if both names remain. After any other error, only the old one exists."""
         client = context.client

@@ -5,8 +5,6 @@ A target with a dot is a full name, so `go CNAME app.eu` leads to the domain app
 choose.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

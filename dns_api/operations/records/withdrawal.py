@@ -1,7 +1,5 @@
 """Creating, waiving and deleting record withdrawals."""
 
-from __future__ import annotations
-
 import getpass
 import os
 from collections.abc import Sequence

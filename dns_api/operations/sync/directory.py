@@ -4,8 +4,6 @@ A sync deletes the records that leave the directory, so skipping a file by mista
 that may have records is therefore either read or reported as an error.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections import defaultdict

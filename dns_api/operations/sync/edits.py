@@ -11,8 +11,6 @@ Suppose that `api` has two addresses in Git, and someone on call removes the dea
 then leaves `api` alone, because the digest of `api` in the directory is still that of the last sync.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ Suppose that Git has a Zone with two grants, and someone revokes one with a comm
 then leaves the grants alone, because their digest in the directory is still that of the last sync. A list is one field.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator, Mapping
@@ -16,7 +14,7 @@ from dns_api.operations.change.manifests import overlay
 from dns_api.operations.sync.edits import digest_of
 from lib.kube.objects import Manifest
 
-Path = tuple[str, ...]
+type Path = tuple[str, ...]
 NO_DIGEST: Final = "-"
 """Stands for the digest of a Secret's value, from which everyone with the role view could guess a weak password."""
 

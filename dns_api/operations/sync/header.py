@@ -4,8 +4,6 @@ They are compared in three ways like a record set, but without their serial and 
 habit, and `$TTL` is meant for the records. Neither should need the right to write a ZoneClass.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final

@@ -4,8 +4,6 @@ Names, values and messages come from the pull request, so all of them are in cod
 mention or a picture.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

@@ -3,15 +3,13 @@
 `fields.py` decides which fields of a stored object to write. A sync deletes none of these objects.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
@@ -69,6 +67,7 @@ class Declared:
         """What the object's lines in the SyncState start with."""
         return f"{self.ref.api_version} {self.ref.kind} {self.key.namespace}/{self.key.name}"
 
+    @override
     def __str__(self) -> str:
         return f"{self.ref.kind} {self.key}"
 
@@ -83,6 +82,7 @@ class ApplyObjects(Step):
     new_namespaces: frozenset[str] = frozenset()
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.declared
 
@@ -91,23 +91,29 @@ class ApplyObjects(Step):
             if rows := list(_compare(declared, write)):
                 yield declared, rows
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         changed = (each for each, _ in self._list_changed())
         return [Deed(Verb.SAVE if each.live or not each.is_readable else Verb.CREATE, str(each)) for each in changed]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return self.zone_effects
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(rows, each.document.location) for each, rows in self._list_changed()]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [each.manifest for each in self.writes if each.ref != SECRETS]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await _apply(client, [each for each in self.declared if each.key.namespace not in self.new_namespaces], True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait | None:
         applied = await _apply(context.client, self.declared, False)
         zones = [each.manifest for each in applied if each.ref == ZONES]

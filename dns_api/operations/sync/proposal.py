@@ -9,8 +9,6 @@ The steps are ordered so that a sync can be killed at any write, and even be fol
 4. The SyncStates get the new digests. Before that, a missing RecordSet is one to create, and not one that was deleted.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

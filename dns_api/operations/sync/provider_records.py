@@ -4,8 +4,6 @@ The provider would refuse such a RecordSet after the merge. The job for a pull r
 zone, so this asks the zone's name servers.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Container, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What a sync says about one zone, beside the changes: the edits that stay or go, and what is not served."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

@@ -1,12 +1,10 @@
 """Reading and writing the SyncStates of one directory."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.meta import FullRef
 from controllers.api.sync_state import MAX_DIGESTS_CHARS, SYNC_STATES, SyncMark, SyncStateSpec
@@ -117,20 +115,25 @@ class SaveState(Step):
     is_namespace_new: bool = False
 
     @property
+    @override
     def is_empty(self) -> bool:
         return self.old == self.new
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return ()
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         if self.new and not self.old.is_stored and not self.is_namespace_new:
             await client.create(SYNC_STATES, self._build(self.new), dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         client, key = context.client, self.old.key._asdict()
         try:

@@ -1,9 +1,8 @@
 """The steps with which a sync writes RecordSets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
+from typing import override
 
 from dns_api.operations.change.diff import Section
 from dns_api.operations.change.proposal import Effect, Step, WriteContext
@@ -32,8 +31,9 @@ class SyncRecords(ImportRecords):
         # A record that was refused earlier is a leftover. Waiting for it would fail every merge that changes others.
         records = replace(step.records, unchanged=[each for each in step.records.unchanged if not each.is_rejected])
         values = {each.name: getattr(step, each.name) for each in fields(step)}
-        return cls(**values | {"records": records, "is_chosen": is_chosen}, is_zone_changed=is_zone_changed)
+        return replace(cls(**values), records=records, is_chosen=is_chosen, is_zone_changed=is_zone_changed)
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         names = {str(each.record) for each in self.records.changes}
         # A result lists equal deeds once, and two zones can both save two record sets.
@@ -42,16 +42,20 @@ class SyncRecords(ImportRecords):
             for each in super().deeds()
         ]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [replace(each, is_from_directory=True) for each in super().effects()]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows, f"Zone {short_name(self.zone.key)}")]
 
+    @override
     def assume_valid(self) -> Sequence[Change]:
         changes = () if self.is_zone_changed else split_replacements(self.records.changes)
         return list(map(_with_next_generation, changes))
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return () if self.is_zone_changed else await super().validate(client, is_thorough=is_thorough)
 
@@ -73,19 +77,24 @@ class MarkRecords(Step):
     taken_over: int
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.changes
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         subject = f"{pluralize(self.taken_over, 'equal record set')} in {self.domain}"
         return [Deed(Verb.TAKE_OVER, subject)] if self.taken_over else []
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await check_changes(client, self.changes[:1], FIELD_MANAGER)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         await apply_changes(context.client, self.changes, FIELD_MANAGER, on_progress=context.on_progress)

@@ -1,7 +1,5 @@
 """Finding the Zone that each file and each RecordSet manifest of a directory belongs to."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, fields, replace

@@ -4,8 +4,6 @@ The importer converts the files and plans the writes. This module withholds from
 stay, names the RecordSets to delete, and marks what is written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final

@@ -1,11 +1,10 @@
 """Review and confirmation of a change that a safeguard blocks, such as the change guard."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import override
 
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, ZONE_UNITS, ZONES
@@ -38,22 +37,28 @@ class Approve(Step):
     rows: Sequence[Row]
     writes: Sequence[Change]
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CONFIRM, f"the change to {self.zone.domain}")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         # The confirmation lets a terminating Zone go, and its parent can then get the names of its sources.
         return [Effect(self.zone, self.writes, Fate.DELETED if self.zone.deleting else Fate.KEPT)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]
 
+    @override
     async def preview_objects(self, client: Client) -> Sequence[Manifest]:
         return [_with_confirmation(self.zone, guard_hash(self.zone))]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()  # One write cannot stop halfway, and those who may not approve a change can still look at it.
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         await _annotate(context.client, self.zone, guard_hash(self.zone))
         return as_wait(partial(self._wait, context.client))
@@ -92,21 +97,27 @@ class ConfirmRemoval(Step):
         # Without the owner, because no source will undo these deletions.
         return [Change(replace(each, owner=None), None) for each in self.records]
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CONFIRM, f"the change to {self.zone.domain}")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._deletions)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(compare_changes(self._deletions), f"Left out of Zone {self.zone.key}")]
 
+    @override
     async def preview_objects(self, client: Client) -> Sequence[Manifest]:
         return [_with_confirmation(self.zone, self.confirmation)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         await _annotate(context.client, self.zone, self.confirmation)
         return as_wait(partial(self._wait, context.client))

@@ -3,8 +3,6 @@
 Only commands may call this module. The environment of the console belongs to its operator, not to the signed-in user.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A connected zone has its own ZoneClass, an identity of the same name, and usuall
 `ZoneRequest.connection`, and pass the result of `build_zone` and that connection to `create_zone`.
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from contextlib import suppress
 from dataclasses import dataclass
@@ -114,7 +112,7 @@ class CloudConnection:
         return build_generated(kind, zone.class_key, zone.domain, spec=spec)
 
 
-Connection = ServerConnection | CloudConnection
+type Connection = ServerConnection | CloudConnection
 
 
 async def read_class_account(client: Client, zone: StoredZone) -> AccountName | None:

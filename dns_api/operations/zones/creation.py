@@ -1,10 +1,9 @@
 """The step that creates a zone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from typing import override
 
 from controllers.api.grant_advice import advise_manifest_instead
 from controllers.api.group import ZONES
@@ -92,6 +91,7 @@ class CreateZone(Step):
     def creates_class(self) -> bool:
         return len(self.objects) > 1
 
+    @override
     def __str__(self) -> str:
         name, class_name = format_keys([self.zone.key, self.zone.class_key])
         is_child = not self.is_second_view
@@ -99,21 +99,26 @@ class CreateZone(Step):
         sources = " and its parent's source settings" if is_child and self.zone.spec.sources else ""
         return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sources}{sharing}"
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CREATE, str(self))]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group, zone_class=self.zone_class)]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         if isinstance(connection := self.request.connection, CloudConnection):
             return [connection.build_identity(self.zone), *self.objects]
         return self.objects
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await create_with_key(client, self.objects, self.key_text, self.request.connection, dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait | None:
         zone = await create_with_key(context.client, self.objects, self.key_text, self.request.connection)
         if self.precedes_records:

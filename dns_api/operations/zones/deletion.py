@@ -1,13 +1,11 @@
 """Deletion of a zone together with its records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_provider_conflict
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
@@ -159,21 +157,26 @@ class Deletion(Step):
             return self.subject
         return f"{self.subject} and {pluralize(len(self.records), 'record set')}"
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.DELETE, self.extent)]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._changes, Fate.RELEASED if self._is_still_served else Fate.DELETED)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(compare_changes(self._changes))]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await client.delete(ZONES, **self.zone.key._asdict(), dry_run=True)
         for each in {each.key.namespace: each for each in self.own_records}.values():
             await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         await delete_zone(context.client, self, context.timeout_s, context.on_progress)
         return as_wait(partial(finish_deletion, context.client, self.zone))

@@ -1,10 +1,8 @@
 """Operations on the keys of a signed zone. `status` is always the Zone's DNSSEC status."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, override
 
 from controllers.api.group import DNSSEC_LABEL, SECRETS
 from controllers.providers.hosted.dnssec.bind import format_key_files
@@ -34,22 +32,28 @@ class MarkKeys(Step):
     deed: Deed
 
     @property
+    @override
     def follows_later(self) -> bool:
         return True
 
     @property
+    @override
     def takes_days(self) -> bool:
         return True
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [self.deed]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         await self.mark(context.client)
 

@@ -1,11 +1,9 @@
 """Adding and lifting the evictions of a Zone, for the CLI and the web console."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import ZONE_UNITS, ZONES
 from controllers.api.zone import Eviction
@@ -72,30 +70,37 @@ class SetEviction(Step):
                 yield Change(Record(manifest, self.zone.domain), None)
 
     @property
+    @override
     def follows_later(self) -> bool:
         return not self.is_active
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         subject = describe_eviction(self.entry)
         if (self.entry in evictions_of(self.zone)) == self.is_active and not self.items:
             return []
         return [Deed(Verb.EVICT, subject) if self.is_active else Deed(Verb.LIFT, f"the eviction of {subject}")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, list(self._deletions()))]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(compare_changes(self._deletions()))]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         entries = [each.dump() for each in evictions_of(self.zone) if each != self.entry]
         if self.is_active:
             entries.append(self.entry.dump())
         return [self.zone.manifest | {"spec": self.zone.manifest["spec"] | {"evictions": entries}}]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()  # One write cannot stop halfway.
 
+    @override
     async def write(self, context: WriteContext) -> Wait | None:
         await set_eviction(context.client, self.zone, self.entry, active=self.is_active)
         return as_wait(partial(wait_until_evicted, context.client, self.zone, self.items)) if self.items else None

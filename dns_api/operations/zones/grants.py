@@ -4,14 +4,12 @@ Only the grants that select this one namespace by name are edited, and in them o
 Every other entry of `spec.allowedRecordSets` is written back as it was read.
 """
 
-from __future__ import annotations
-
 import copy
 import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.condition import ConditionType
 from controllers.api.grant_access import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
@@ -72,15 +70,19 @@ class CreateNamespace(Step):
 
     name: str
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CREATE, f"the namespace {self.name}")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> None:
         manifest = {"apiVersion": "v1", "kind": NAMESPACES.kind, "metadata": {"name": self.name}}
         with suppress(AlreadyExists):

@@ -1,7 +1,5 @@
 """Reading and storing DNSSEC keys."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Creation and deletion of a Zone together with its ZoneClass."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field, replace

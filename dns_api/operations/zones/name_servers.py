@@ -1,7 +1,5 @@
 """Adding a name server to the NS records of all zones in its server group, or removing it from them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES

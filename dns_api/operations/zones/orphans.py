@@ -1,11 +1,9 @@
 """Review and confirmation of the removal of orphaned records."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import REMOVE_ORPHANS, ZONES
 from controllers.api.ownership import OrphanedRecords
@@ -36,18 +34,23 @@ class RemoveOrphans(Step):
     def removed(self) -> list[OrphanedRecords]:
         return [each for each in self.place.ownership.orphans if each.is_removable]
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CONFIRM, f"the removal of the orphaned records of {self.place.zone.domain}")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.place.zone)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section([_build_row(each) for each in self.removed])]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()  # One write cannot stop halfway, and those who may not remove the records can still look at them.
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         zone = self.place.zone
         patch = {"metadata": {"annotations": {REMOVE_ORPHANS: self.place.ownership.removal_token}}}

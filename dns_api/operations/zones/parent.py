@@ -1,7 +1,5 @@
 """The automatic delegation of a zone in its parent Zone."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

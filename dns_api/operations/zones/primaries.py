@@ -1,7 +1,5 @@
 """The addresses of primaries, and the ZoneClass's list of the allowed ones."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from controllers.api.zone_class import ZoneClass

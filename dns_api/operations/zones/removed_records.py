@@ -5,8 +5,6 @@ seconds. The CLI and the console therefore copy the RecordSets into an annotatio
 For a deletion by another tool, the zone's history has the values, but no labels or annotations.
 """
 
-from __future__ import annotations
-
 import base64
 import zlib
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The forward zones that a reverse zone takes its PTR records from."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final

@@ -4,8 +4,6 @@ Two Zones without selectors could both publish a source. The manager leaves the 
 records, but a cluster that is rebuilt from the same manifests has no records, and then publishes nothing.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Creation of secondary zones, and changes to their primaries."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

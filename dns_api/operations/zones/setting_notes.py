@@ -1,7 +1,5 @@
 """What turning DNSSEC on or off means for the registrar, where that needs no warning."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from dns_api.operations.change.setting import DNSSEC

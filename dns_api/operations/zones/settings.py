@@ -3,13 +3,11 @@
 Settings are stored in the ZoneClass, which several zones can share. A plan lists each zone that it changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.zone_tree import are_private_servers, declared_reach
@@ -123,6 +121,7 @@ class EditClass(Step):
         return [change for each in self.zones for change in each.changes]
 
     @property
+    @override
     def is_empty(self) -> bool:
         return not self.settings and not self.record_changes
 
@@ -178,33 +177,41 @@ class EditClass(Step):
         if self.owner:
             yield describe_override(f"ZoneClass {self.key}", self.owner)
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         settings = [Deed(Verb.SAVE, f"the settings of {self.requested}")] if self.settings else []
         return [*settings, *describe_changes(self.record_changes)]
 
     @property
+    @override
     def follows_later(self) -> bool:
         return self.takes_days
 
     @property
+    @override
     def takes_days(self) -> bool:
         # Signatures go only after the parent's DS records, which can take days.
         return any(row.name == DNSSEC.label and "off" in row.new for row in self.settings)
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(each.zone, each.changes) for each in self.zones]
 
+    @override
     def sections(self) -> Sequence[Section]:
         records = [Section(each.rows, f"Records of {each.domain}") for each in self.zones]
         return [Section(self.settings, f"Settings of {self.requested}"), *records]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [self.zone_class | {"spec": self.spec}, *(each.new.manifest for each in self.record_changes if each.new)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await _write_class(client, self, dry_run=True)
         return await check_changes(client, self.record_changes, FIELD_MANAGER)
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         zone_class = await _write_class(context.client, self, dry_run=False)
         written = await apply_changes(

@@ -1,7 +1,5 @@
 """The grant that lets every namespace publish in a zone, and the takeovers of hostnames, for the CLI and the web console."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final

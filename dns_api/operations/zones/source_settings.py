@@ -1,7 +1,5 @@
 """The text form of a Zone's `spec.sources`, which the CLI and the console show and edit as lists."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

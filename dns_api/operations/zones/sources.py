@@ -1,7 +1,5 @@
 """Edits of a Zone's source settings, together with the deletion of the records that they leave out."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 

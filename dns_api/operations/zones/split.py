@@ -3,12 +3,10 @@
 The manager holds the child back until it has them all, so they are copied first and deleted once it has taken over.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, override
 
 from controllers.api.group import DESCRIPTION, RECORD_SETS, ZONES
 from controllers.api.proxy import declare_proxy
@@ -58,26 +56,32 @@ class TakeRecords(Step):
     repetitions: int = 0
     """How many of the `copies` repeat a wildcard, which the parent keeps."""
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         count = max(len(self.copies) - self.repetitions, len(self.deletions))
         moved = [Deed(Verb.MOVE, f"{pluralize(count, 'record set')} out of {self.parent.domain}")] if count else []
         repeated = [Deed(Verb.SAVE, f"a copy of the wildcard of {self.parent.domain}")] if self.repetitions else []
         return [*moved, *repeated]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.child, self.copies, superseded=self.deletions)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         sides = ((self.child, self.copies), (self.parent, self.deletions))
         return [Section(compare_changes(changes), f"Zone {short_name(zone.key)}") for zone, changes in sides]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [each.record.manifest for each in self.copies]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         await check_changes(client, [*self.copies, *self.deletions], FIELD_MANAGER)
         return ()
 
+    @override
     async def write(self, context: WriteContext) -> Wait | None:
         client, timeout_s = context.client, context.timeout_s
         child = await fetch_zone(client, self.child.key)

@@ -1,7 +1,5 @@
 """The TSIG key that a user enters for a zone's primary server, and the Secret that is generated for it."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from contextlib import suppress
 from dataclasses import dataclass, field

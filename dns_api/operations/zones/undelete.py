@@ -1,12 +1,10 @@
 """Re-creation of a terminating Zone, since Kubernetes cannot cancel a deletion."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.condition import ConditionType, Reason
@@ -106,19 +104,24 @@ class CancelDeletion(Step):
         records = (each.with_declared_proxy() for each in (*self.terminating, *self.gone))
         return [Change(None, Record(_as_new(RECORD_SETS, each.manifest), self.zone.domain)) for each in records]
 
+    @override
     def deeds(self) -> Sequence[Deed]:
         records = pluralize(len(self.terminating) + len(self.gone), "deleted record set")
         return [Deed(Verb.RESTORE, f"zone {self.zone.domain} and {records}")]
 
+    @override
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._changes)]
 
+    @override
     def sections(self) -> Sequence[Section]:
         return [Section(compare_changes(self._changes))]
 
+    @override
     def manifests(self) -> Sequence[Manifest]:
         return [_as_new(ZONES, self.zone.manifest), *(each.record.manifest for each in self._changes)]
 
+    @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         with suppress(AlreadyExists):
             await client.create(ZONES, _as_new(ZONES, self.zone.manifest), dry_run=True)
@@ -131,6 +134,7 @@ class CancelDeletion(Step):
     def _published(self, records: Sequence[Record]) -> list[Record]:
         return [each for each in records if each.key not in self.unpublished]
 
+    @override
     async def write(self, context: WriteContext) -> Wait:
         client, creation = context.client, _Creation(context)
         histories = await _read_histories(client, self.zone.key)

@@ -4,8 +4,6 @@ Many users keep some records, such as those for mail, in their provider's dashbo
 RecordSets, so both must say what they leave behind.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

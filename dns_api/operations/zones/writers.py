@@ -5,8 +5,6 @@ the next drift check would revert each change that external-dns makes. The listi
 they keep TXT records about the records that they own. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -32,7 +30,7 @@ from ownership.view import list_owned
 
 _MAX_LISTED: Final = 10
 _WEBHOOK: Final = f"webhook.{GROUP}"
-SetName = tuple[str, str]
+type SetName = tuple[str, str]
 """The absolute name and the type of a record set."""
 
 

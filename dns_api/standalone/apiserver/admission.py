@@ -3,8 +3,6 @@
 Mutation is unsupported: a handler must not modify the request objects or return a patch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
@@ -19,7 +17,7 @@ from lib.base.fairness import next_stage
 
 log = structlog.get_logger()
 
-AdmissionHandler = Callable[[JsonObject], Awaitable[JsonObject]]
+type AdmissionHandler = Callable[[JsonObject], Awaitable[JsonObject]]
 _REVIEW_NUMBERS = count()
 """A review's UID only pairs it with its response in this process, and a random one would cost a system call."""
 

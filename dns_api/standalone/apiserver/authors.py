@@ -1,7 +1,5 @@
 """Recording who has made a change, in the log and for a zone's history."""
 
-from __future__ import annotations
-
 import logging
 from contextvars import ContextVar
 from typing import Final

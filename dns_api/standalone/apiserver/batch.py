@@ -4,8 +4,6 @@ The writes of a batch run side by side, as those of concurrent requests do. They
 a transaction and a watch chunk. Each succeeds or fails alone.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from typing import Final

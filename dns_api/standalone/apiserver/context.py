@@ -1,7 +1,5 @@
 """State and helpers shared by all API request handlers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 

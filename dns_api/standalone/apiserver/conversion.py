@@ -3,8 +3,6 @@
 Custom resources only change apiVersion (conversion strategy None). Events also rename fields between groups.
 """
 
-from __future__ import annotations
-
 import orjson
 
 from dns_api.standalone.resource import JsonObject, Resource

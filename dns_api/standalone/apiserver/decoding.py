@@ -1,7 +1,5 @@
 """Decoding of JSON, YAML and protobuf request bodies, compatible with the Kubernetes decoders."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Content negotiation and JSON encoding of responses, either as objects or as a Table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

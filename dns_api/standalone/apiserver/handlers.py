@@ -1,7 +1,5 @@
 """Handlers for the API verbs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 
@@ -39,7 +37,7 @@ from dns_api.standalone.resource import PatchType, Resource
 from dns_api.standalone.status import ApiError, method_not_allowed
 from dns_api.standalone.store.record import Event, Record
 
-View = Callable[[Record], Record]
+type View = Callable[[Record], Record]
 """Returns what a reader gets in place of a stored object."""
 
 
@@ -69,7 +67,7 @@ class RequestContext:
 
 _OPTION_KINDS = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions"}
 
-VerbHandler = Callable[[RequestContext], Awaitable[Response | Stream]]
+type VerbHandler = Callable[[RequestContext], Awaitable[Response | Stream]]
 
 
 class ResourceHandlers:

@@ -4,13 +4,12 @@ HTTP and TLS would cost more than the requests themselves. Everything behind the
 and admission, and objects still cross as JSON, so the client and the server share no mutable values.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine
 from contextlib import aclosing, asynccontextmanager
 from http import HTTPStatus
+from typing import override
 
 import structlog
 
@@ -23,7 +22,7 @@ from lib.kube.transport import REQUEST_COUNTS, Query, Transport, WarningHandler,
 
 _log = structlog.get_logger(__name__)
 
-RequestHandler = Callable[[ApiRequest], Coroutine[None, None, Response | Stream]]
+type RequestHandler = Callable[[ApiRequest], Coroutine[None, None, Response | Stream]]
 
 
 class InProcessTransport(Transport):
@@ -35,11 +34,13 @@ class InProcessTransport(Transport):
         self._user_agent = user_agent
         self._writes: set[asyncio.Task[Response | Stream]] = set()
 
+    @override
     async def close(self) -> None:
         """Wait for the writes whose callers were cancelled."""
         if self._writes:
             await asyncio.wait(self._writes)
 
+    @override
     async def request(
         self,
         method: str,
@@ -64,6 +65,7 @@ class InProcessTransport(Transport):
             raise errors.Unavailable(f"{method} {self.base_url}{path}: timed out") from error
 
     @asynccontextmanager
+    @override
     async def stream(
         self, path: str, query: Query, *, timeout_s: float, idle_timeout_s: float, accept: str | None = None
     ) -> AsyncIterator[AsyncIterator[bytes]]:

@@ -3,8 +3,6 @@
 A name server may do only what is listed in `NameServerAccess.authorize`.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Mapping
 from dataclasses import dataclass

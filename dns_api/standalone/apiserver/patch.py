@@ -1,7 +1,5 @@
 """The patch verb: JSON Patch, merge patch, strategic merge patch and server-side apply."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from dns_api.standalone.apiserver.context import ApiContext, WriteResult

@@ -1,7 +1,5 @@
 """Steps shared by all writes: pruning, defaulting, validation and managedFields tracking."""
 
-from __future__ import annotations
-
 from dns_api.standalone.apiserver.context import ApiContext
 from dns_api.standalone.apiserver.decoding import translate_document_errors
 from dns_api.standalone.apiserver.kinds.resources import coerce_value

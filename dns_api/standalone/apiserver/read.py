@@ -1,7 +1,5 @@
 """The get and list verbs, including pagination and resourceVersion semantics."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from dataclasses import dataclass

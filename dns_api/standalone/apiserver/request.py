@@ -1,7 +1,5 @@
 """An API request, and its target, user and query options."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The SelfSubject reviews of users with a role, as in `kubectl auth whoami` and `can-i`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

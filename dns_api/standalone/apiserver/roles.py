@@ -4,8 +4,6 @@ A request passes `authorize` before anything is read. Because the zone of an obj
 then checked with `build_filter` or `check_stored`, and each write with `check_change`. The owner and the controllers skip them all.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -41,7 +39,7 @@ from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import GROUP as HOSTED_GROUP
 from server.service import NAMESPACE
 
-Membership = Callable[[Store, JsonObject, ObjectKey], bool]
+type Membership = Callable[[Store, JsonObject, ObjectKey], bool]
 """Returns whether an object belongs to a Zone."""
 
 READ_VERBS: Final = ("get", "list", "watch")

@@ -1,7 +1,5 @@
 """Request routing, discovery endpoints and translation of exceptions into Status responses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -167,7 +165,7 @@ log = structlog.get_logger()
 
 MAX_BODY_BYTES = 3 * 1024 * 1024
 
-MarkStale = Callable[[JsonObject], None]
+type MarkStale = Callable[[JsonObject], None]
 """Edits a copy of an object, to withdraw the claims that hold only while its status can be updated."""
 
 

@@ -1,7 +1,5 @@
 """Helpers that keep CPU-heavy requests from blocking the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final

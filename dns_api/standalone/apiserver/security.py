@@ -4,8 +4,6 @@ The certificate authority (CA) persists in the data directory, so copies of the 
 certificate is issued at each start for the server's current names.
 """
 
-from __future__ import annotations
-
 import hmac
 import ipaddress
 import re
@@ -125,7 +123,7 @@ def _load_authority(certificate_path: Path, key_path: Path) -> CertificateAuthor
     with suppress(ValueError, TypeError):  # TypeError means that the key is encrypted.
         key = serialization.load_pem_private_key(read_pem(key_path), password=None)
         certificate = x509.load_pem_x509_certificate(read_pem(certificate_path))
-        # The serving certificate refers to this identifier, which Python 3.13 requires.
+        # The serving certificate refers to this identifier, which Python's strict validation requires.
         has_key_id = any(isinstance(each.value, x509.SubjectKeyIdentifier) for each in certificate.extensions)
         if has_key_id and isinstance(key, ec.EllipticCurvePrivateKey) and key.public_key() == certificate.public_key():
             return CertificateAuthority(certificate, key)

@@ -1,7 +1,5 @@
 """The filters of list and watch requests: label selectors, field selectors (`path=v,path!=v`) and text search."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import lru_cache
@@ -27,7 +25,7 @@ from lib.kube.selector import (
 MAX_TERMS = 64
 """Each term is evaluated for every object of a list, and for every event of a watch."""
 
-Matcher = Callable[[Record], bool]
+type Matcher = Callable[[Record], bool]
 
 
 @lru_cache(maxsize=512)

@@ -1,7 +1,5 @@
 """Startup and shutdown of the embedded API server."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ssl
@@ -11,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Self, override
 
 from aiohttp import web
 
@@ -62,7 +60,7 @@ class ListenError(OSError):
     """The server cannot bind to its address."""
 
 
-Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+type Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 
 class ApiListener(ABC):
@@ -147,6 +145,7 @@ class ApiServer(ApiListener):
         self._router: Router | None = None
         self._controller_tasks: list[asyncio.Task[None]] = []
 
+    @override
     async def start(self) -> None:
         """Open the store and start listening. On failure, cleans up and raises DataDirError or ListenError."""
         store = self._store = await Store.open(self._data_dir, self._limits)
@@ -164,6 +163,7 @@ class ApiServer(ApiListener):
             await self.stop()
             raise
 
+    @override
     async def stop(self) -> None:
         """Stop listening, close watches, drain in-flight requests and close the store."""
         if self._router is not None:
@@ -260,6 +260,7 @@ class UnavailableApi(ApiListener):
         super().__init__(data_dir, host, port)
         self._message = message
 
+    @override
     async def start(self) -> None:
         self._security = load_security_config(self._host, self._data_dir)
         await self._listen(self._refuse)

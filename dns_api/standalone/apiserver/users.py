@@ -1,7 +1,5 @@
 """Authentication of named tokens and impersonated users, and the end of their requests when they lose access."""
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 from collections import Counter

@@ -4,8 +4,6 @@ These replace aggregated APIs and implement the SelfSubject reviews. They answer
 `reviews.py` for other users.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -19,7 +17,7 @@ from dns_api.standalone.schema.errors import FieldError, invalid
 from dns_api.standalone.status import invalid_object
 from lib.base.field import FieldErrorType
 
-VirtualHandler = Callable[[Mapping[str, Any]], JsonObject]
+type VirtualHandler = Callable[[Mapping[str, Any]], JsonObject]
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +39,7 @@ class VirtualResource:
             raise invalid_object(target.resource, "", [invalid("spec", None, str(error))]) from error
 
 
-VirtualResources = Mapping[tuple[str, str], VirtualResource]
+type VirtualResources = Mapping[tuple[str, str], VirtualResource]
 """Virtual resources by apiVersion and kind."""
 
 _REASON = "the owner of the embedded API server has full access"

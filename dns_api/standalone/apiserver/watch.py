@@ -1,7 +1,5 @@
 """The watch verb (Kubernetes API Concepts, "Efficient detection of changes")."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The create and update verbs. An update that changes nothing is not written to the store."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -92,7 +90,7 @@ def _prepare_new_object(
     return target, warnings
 
 
-UpdateFunction = Callable[[JsonObject], JsonObject]
+type UpdateFunction = Callable[[JsonObject], JsonObject]
 
 
 async def replace_object(

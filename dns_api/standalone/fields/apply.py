@@ -1,7 +1,5 @@
 """Server-side apply: type-check and merge the patch, prune fields no longer applied, and detect conflicts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import islice

@@ -1,7 +1,5 @@
 """Schema-aware comparison of objects. Equal subtrees are skipped, so cost scales with the size of the change."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ A set maps each path element (`f:spec`, `k:{"name":"a"}`, `v:"x"`) to a subtree.
 its subtree is empty or contains `.`. Sets share structure and must never be mutated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 
@@ -15,7 +13,7 @@ from dns_api.standalone.fields.merge_schema import DEDUCED, MergeSchema
 from dns_api.standalone.schema import go_format
 from dns_api.standalone.schema.node import ListType
 
-FieldSet = dict[str, "FieldSet"]
+type FieldSet = dict[str, FieldSet]
 
 _MAX_SHOWN_CHARS: Final = 512
 _CONTAINERS: Final = (dict, list)

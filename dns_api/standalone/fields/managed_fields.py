@@ -1,7 +1,5 @@
 """Encoding of metadata.managedFields, and ownership tracking for writes other than server-side apply."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
@@ -44,7 +42,7 @@ class ManagedFieldsEntry:
     time: str = ""
 
 
-Managers = dict[ManagerId, ManagedFieldsEntry]
+type Managers = dict[ManagerId, ManagedFieldsEntry]
 
 
 class ManagedFieldsError(ValueError):

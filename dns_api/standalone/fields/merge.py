@@ -1,7 +1,5 @@
 """The merge and prune steps of server-side apply. Results share unchanged subtrees with the inputs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

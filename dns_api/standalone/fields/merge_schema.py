@@ -1,7 +1,5 @@
 """Schemas for server-side apply, which define atomic values and list keys."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache

@@ -3,8 +3,6 @@
 The document contains only what they read: the structure of each kind and the query parameters of its PATCH operation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

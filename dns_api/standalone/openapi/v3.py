@@ -1,7 +1,5 @@
 """OpenAPI v3: the `/openapi/v3` index and one document per group version."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ As in kube-apiserver, `replace` adds a missing key, `test` treats a missing key 
 negative.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -21,7 +19,7 @@ _OPERATIONS: Final = ("add", "remove", "replace", "move", "copy", "test")
 _WITH_VALUE: Final = ("add", "replace", "test")
 _WITH_FROM: Final = ("move", "copy")
 
-Container = dict[str, Any] | list[Any]
+type Container = dict[str, Any] | list[Any]
 
 
 def json_patch(document: dict[str, Any], operations: Any, max_copied_bytes: int = MAX_COPIED_BYTES) -> dict[str, Any]:

@@ -3,8 +3,6 @@
 Supports the `$patch`, `$retainKeys`, `$setElementOrder` and `$deleteFromPrimitiveList` directives.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -19,7 +17,7 @@ _MERGE_KEY: Final = "x-kubernetes-patch-merge-key"
 _MAX_REPEATS: Final = 16
 """Each patch item with the same merge key copies the result of the earlier ones."""
 
-Schema = Mapping[str, Any]
+type Schema = Mapping[str, Any]
 
 
 def _get_child(schema: Schema, name: str) -> Schema:

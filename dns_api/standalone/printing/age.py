@@ -1,7 +1,5 @@
 """Human-readable ages in kubectl's format."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

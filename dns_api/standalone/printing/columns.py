@@ -1,7 +1,5 @@
 """Table columns for built-in kinds. Cells tolerate missing fields and never show Secret values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -12,7 +10,7 @@ from lib.kube.objects import ReadOnlyManifest
 
 NONE = "<none>"
 
-CellFunction = Callable[[ReadOnlyManifest, datetime], Any]
+type CellFunction = Callable[[ReadOnlyManifest, datetime], Any]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """The JSONPath subset for printer columns: `.field`, `[0]`, `[*]` and `[?(@.field=="value")]` (or `!=`)."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Conversion of objects to a meta.k8s.io/v1 Table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from functools import lru_cache
@@ -37,7 +35,7 @@ def format_value(value: Any) -> str:
     return value if isinstance(value, str) else go_format.format_value(value)
 
 
-IncludeObject = Literal["Metadata", "Object", "None"]
+type IncludeObject = Literal["Metadata", "Object", "None"]
 
 
 def build_table(

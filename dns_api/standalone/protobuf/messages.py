@@ -1,7 +1,5 @@
 """Field numbers of the built-in kinds that kubectl and Helm send as protobuf, and of the envelope around them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Conversion of protobuf messages to JSON values, without generated classes. Unknown fields are skipped."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -37,7 +35,7 @@ def to_int64(value: int) -> int:
     return value - (1 << 64) if value >= 1 << 63 else value
 
 
-Converter = Callable[[int | bytes], Any]
+type Converter = Callable[[int | bytes], Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +52,7 @@ class Field:
     is_map: bool = False
 
 
-MessageDescriptor = Mapping[int, Field]
+type MessageDescriptor = Mapping[int, Field]
 
 
 def decode_message(descriptor: MessageDescriptor, body: bytes) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """Fast, type-strict equality for JSON values."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Field validation errors and field paths, formatted like those of k8s.io/apimachinery."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum

@@ -1,12 +1,10 @@
 """Patterns (RE2 syntax) and string formats in CRD schemas."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from datetime import date
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, override
 
 import re2
 
@@ -27,6 +25,7 @@ class Pattern:
         self._compiled = compiled
         self.text = text
 
+    @override
     def __reduce__(self) -> tuple[type[Pattern], tuple[str]]:
         return Pattern, (self.text,)
 

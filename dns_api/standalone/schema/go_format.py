@@ -1,7 +1,5 @@
 """Go-compatible value formatting, so that error messages match those of kube-apiserver."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The parsed schema tree, JSON type checks, and correlation of old and new values on update."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum

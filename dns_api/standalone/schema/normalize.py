@@ -1,7 +1,5 @@
 """In-place pruning and defaulting of objects against a structural schema."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Sequence
 from typing import Any, Final

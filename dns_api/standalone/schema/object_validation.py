@@ -1,7 +1,5 @@
 """Validate a value against its schema, with the messages of Kubernetes' OpenAPI validator."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 from itertools import repeat
 from operator import itemgetter

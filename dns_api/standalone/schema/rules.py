@@ -1,7 +1,5 @@
 """Compile and evaluate `x-kubernetes-validations` with the CEL runtime that Provider contracts also use."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 The CEL runtime limits loop iterations but not their cost, and it holds the GIL, so a thread is not enough.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import pickle

@@ -1,14 +1,12 @@
 """Check that a CRD schema is structural and uses only keywords that the embedded API enforces."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, get_args, get_origin
 
 from dns_api.standalone.schema.errors import UNSUPPORTED, FieldError, forbidden, invalid, not_supported, required
 from dns_api.standalone.schema.formats import FORMATS_BY_TYPE, Pattern
 
-Schema = Mapping[str, Any]
+type Schema = Mapping[str, Any]
 
 _LIST_TYPE: Final = "x-kubernetes-list-type"
 _MAP_TYPE: Final = "x-kubernetes-map-type"

@@ -1,7 +1,5 @@
 """Parse the schema of a resource version, and use it to prune, default and validate objects."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Locking and file permissions for the data directory."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat

@@ -1,7 +1,5 @@
 """SQLite persistence with group commit on a dedicated thread."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sqlite3
@@ -364,7 +362,7 @@ def _recovery_hint(path: Path) -> str:
 
 log = structlog.get_logger()
 
-CommitCallback = Callable[[Sequence[Event], CommitError | None], None]
+type CommitCallback = Callable[[Sequence[Event], CommitError | None], None]
 
 MAX_BATCH = 1_000
 

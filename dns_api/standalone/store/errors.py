@@ -1,7 +1,5 @@
 """Exceptions raised by the object store."""
 
-from __future__ import annotations
-
 from typing import Final
 
 

@@ -1,7 +1,5 @@
 """An index of one resource's objects by the values of their selectable fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Set
 
 from dns_api.standalone.store.record import Key

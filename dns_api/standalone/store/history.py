@@ -1,7 +1,5 @@
 """Store limits, the in-memory event history, and per-watcher event queues."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from dataclasses import dataclass

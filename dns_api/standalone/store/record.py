@@ -1,7 +1,5 @@
 """Keys, records and events of the object store."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

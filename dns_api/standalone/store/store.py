@@ -3,8 +3,6 @@
 A change becomes visible only after it is durable. Except for `get`, use the store from a single event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left, bisect_right, insort
 from collections import Counter, defaultdict
@@ -95,7 +93,7 @@ class ResourceTable:
 
 log = structlog.get_logger()
 
-Listener = Callable[[Event], None]
+type Listener = Callable[[Event], None]
 
 
 class Store:

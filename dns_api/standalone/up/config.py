@@ -1,7 +1,5 @@
 """Configuration and fixed object names for `dns-api up`."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

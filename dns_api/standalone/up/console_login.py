@@ -1,7 +1,5 @@
 """The console's sign-in secrets, which `dns-api up` keeps in its data directory so that they survive a restart."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace

@@ -1,7 +1,5 @@
 """The secret by which the console recognizes its single sign-on proxy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The console's TLS certificate."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The parts of `dns-api up` that a reload can replace while the API server and the name servers keep running."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """What `dns-api up` does when it cannot use its data directory: answer DNS queries, and refuse every API request."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress

@@ -10,8 +10,6 @@ The file `example` in the data directory records the progress:
 | finished  | any                                      | Create nothing.                           | `finished`      |
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from pathlib import Path

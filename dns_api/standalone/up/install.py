@@ -1,7 +1,5 @@
 """Objects that `dns-api up` creates at startup: CRDs, Providers and system objects."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address

@@ -3,8 +3,6 @@
 Each one locks a file that contains the path of its kubeconfig. The kernel releases the lock if the process dies.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat

@@ -1,7 +1,5 @@
 """Generation of the kubeconfig for the embedded API server."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 from typing import Any, Final

@@ -3,8 +3,6 @@
 An invalid manifest does not block other files, but it suspends pruning.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
@@ -42,9 +40,9 @@ class ManifestDocument(Document):
     path: Path
 
 
-FileVersion = tuple[int, int]
-ResultCallback = Callable[[int, Sequence[DocumentError]], None]
-ZoneEditCallback = Callable[[Manifest, Manifest], Awaitable[None]]
+type FileVersion = tuple[int, int]
+type ResultCallback = Callable[[int, Sequence[DocumentError]], None]
+type ZoneEditCallback = Callable[[Manifest, Manifest], Awaitable[None]]
 """Takes a Zone as it was before a manifest was applied, and as it is now."""
 
 

@@ -1,7 +1,5 @@
 """The supervisor of the name server process of `dns-api up`. This module must not import the controllers."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Sequence
@@ -125,7 +123,8 @@ class NameServers:
     async def count_traffic(self) -> dict[str, dict[str, float]] | None:
         """Return each group's query counts since the process started, or None if that does not answer."""
         with suppress(*CALL_ERRORS, ValueError, TypeError):
-            counts = await asyncio.wait_for(self._call("count_traffic"), _COUNT_TIMEOUT_S)
+            async with asyncio.timeout(_COUNT_TIMEOUT_S):
+                counts = await self._call("count_traffic")
             return {str(group): dict(each) for group, each in dict(counts).items()}
         return None
 
@@ -137,7 +136,8 @@ class NameServers:
         try:
             await _cancel(self._supervisor)
             with suppress(*CALL_ERRORS):  # Without the record, the next start only answers later.
-                await asyncio.wait_for(self._call("stop"), timeout_s)
+                async with asyncio.timeout(timeout_s):
+                    await self._call("stop")
         finally:
             await self._end_process()
 

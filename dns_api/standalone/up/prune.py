@@ -4,15 +4,13 @@ Deleting a Zone, ZoneClass or namespace bypasses the change guard. Objects are t
 the previous one is gone, and kinds whose deletion cascades are never deleted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, override
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -43,6 +41,7 @@ class AppliedObject:
     def stage(self) -> int:
         return next((index for index, suffix in enumerate(DELETE_LAST) if self.ref.kind.endswith(suffix)), -1)
 
+    @override
     def __str__(self) -> str:
         return f"{self.ref.kind} {ObjectKey(self.namespace, self.name)}"
 

@@ -4,8 +4,6 @@ The order is API server, CRDs, manager, name server, manifests. Shutdown runs in
 After a clean shutdown, the name servers answer from their snapshots first, and connect to the API server in their turn.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import AsyncIterator, Callable, Mapping

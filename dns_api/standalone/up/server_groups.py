@@ -1,7 +1,5 @@
 """The endpoints of additional server groups in `dns-api up`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 The manager can then neither fail over nor correct a status, so the stored results would go on calling a dead server healthy.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, Reason

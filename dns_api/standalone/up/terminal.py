@@ -1,7 +1,5 @@
 """What `dns-api up` prints on the terminal."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ to startup and never competes with DNS or the controllers for the event loop. Th
 counts from standard input, and exits when that closes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

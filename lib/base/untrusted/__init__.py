@@ -7,8 +7,6 @@ decodes to a tree of JSON values within `DocumentLimits`, and its values are cou
 Read this file first, and then `yaml.py`.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import dataclass

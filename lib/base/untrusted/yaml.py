@@ -1,7 +1,5 @@
 """Bounded decoding of YAML, with the scalar types of the Kubernetes decoder."""
 
-from __future__ import annotations
-
 import math
 import re
 import sys

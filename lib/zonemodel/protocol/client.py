@@ -4,8 +4,6 @@ See RFC 1034 section 4.3.5, RFC 1995, RFC 5936 and RFC 8945. Secondary zones, th
 all use it. A primary is not trusted: everything that it sends is counted against a `Budget` before more is read.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """Parser for transfer, NOTIFY and update response messages from other name servers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct, error
 from typing import Final

@@ -7,10 +7,8 @@ dnspython's own functions are unsuitable for data from the network, for three re
 - They index a message by a hash of the owner names, and a sender can choose thousands of names with the same hash.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
-from typing import Any, Final
+from typing import Any, Final, override
 
 import dns.exception
 import dns.flags
@@ -38,6 +36,7 @@ class UncompressedName(dns.name.Name):
         """The wire format, which dnspython asks for each time that it hashes or compares a record."""
         return b"".join([len(label).to_bytes() + label for label in self.labels])
 
+    @override
     def to_wire(
         self, file: Any = None, compress: Any = None, origin: dns.name.Name | None = None, canonicalize: bool = False
     ) -> bytes | None:
@@ -56,6 +55,7 @@ class Parser(dns.wire.Parser):
         self.name_cache: dict[int, bytes] = {}
         self._names: dict[WireName, dns.name.Name] = {}
 
+    @override
     def get_name(self, origin: dns.name.Name | None = None, decompress: bool = False) -> dns.name.Name:
         name, end = read_name(self.wire, self.current, self.name_cache)
         if not decompress and not self.wire.startswith(name, self.current):

@@ -4,8 +4,6 @@ See RFC 1035 section 4.1.4, RFC 3597 section 4 and RFC 4034 section 6.2. `read_n
 compression pointers in data from the network.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from struct import Struct
 from typing import Final, NamedTuple

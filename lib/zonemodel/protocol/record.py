@@ -1,7 +1,5 @@
 """Individual resource records, diffs between zone versions, and SOA serial arithmetic (RFC 1982)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct
 from typing import Final, NamedTuple

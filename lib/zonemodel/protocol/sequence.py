@@ -1,7 +1,5 @@
 """The order of the records in an AXFR or IXFR response."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -36,7 +34,7 @@ class Ixfr:
     diffs: list[ZoneDiff]
 
 
-TransferResult = UpToDate | Axfr | Ixfr
+type TransferResult = UpToDate | Axfr | Ixfr
 
 
 class _ParserState(Enum):

@@ -1,7 +1,5 @@
 """TSIG signing and verification (RFC 8945 sections 4, 5.3 and 5.4)."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from dataclasses import dataclass, field, replace

@@ -5,14 +5,12 @@ Each type implements `RecordModel` in a module of this package. See "Adding a re
 Read `model.py` first, and then `mx.py` as an example of a type.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import StrEnum
 from functools import cached_property
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import dns.rdatatype
 import pydantic
@@ -106,6 +104,7 @@ class RecordType(StrEnum):
     vars().update({name: name for name in _RDATA_ONLY_TYPES.split()})
 
     @classmethod
+    @override
     def _missing_(cls, value: object) -> Any:
         if not isinstance(value, str) or not re.fullmatch(_NUMBERED_TYPE, value):
             return None

@@ -1,11 +1,9 @@
 """A and AAAA records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from socket import inet_aton
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import pydantic
 
@@ -59,18 +57,22 @@ class AAAABody(CompactModel):
 class _AddressModel[BodyT: Model](StringModel[BodyT]):
     address_type: type[IPv4Address | IPv6Address]
 
+    @override
     def to_rdata(self, value: str) -> bytes:
         return self.address_type(value).packed
 
+    @override
     def from_rdata(self, rdata: bytes) -> str:
         return format_address(self.address_type(rdata))
 
+    @override
     def normalize_text(self, text: str) -> str:
         try:
             return format_address(self.address_type(text.strip()))
         except ValueError:
             return text
 
+    @override
     def canonical_text(self, record: Any) -> str:
         return self.normalize_text(record.address)
 
@@ -96,22 +98,27 @@ class AModel(_AddressModel[ABody]):
 
     address_type = IPv4Address
 
+    @override
     def to_rdata(self, value: str) -> bytes:
         # Each write encodes an address several times, so leave only the errors to the slow `ipaddress`.
         return inet_aton(value) if is_ipv4(value) else super().to_rdata(value)
 
+    @override
     def normalize_text(self, text: str) -> str:
         # A valid IPv4 address has only one spelling, and parsing it is slow.
         has_padding = text != text.strip()
         return super().normalize_text(text) if has_padding else text
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         required = toggles(CoreValidation.REQUIRE_A_ADDRESSES)
         return self._validate_addresses(record.at("a.addresses"), required, "an IPv4 address such as 192.0.2.1")
 
+    @override
     def values(self, body: ABody) -> Sequence[str]:
         return body.addresses
 
+    @override
     def build_body(self, values: Sequence[str]) -> ABody:
         return ABody(addresses=tuple(values))
 
@@ -121,12 +128,15 @@ class AAAAModel(_AddressModel[AAAABody]):
 
     address_type = IPv6Address
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         required = toggles(CoreValidation.REQUIRE_AAAA_ADDRESSES)
         return self._validate_addresses(record.at("aaaa.addresses"), required, "an IPv6 address such as 2001:db8::1")
 
+    @override
     def values(self, body: AAAABody) -> Sequence[str]:
         return body.addresses
 
+    @override
     def build_body(self, values: Sequence[str]) -> AAAABody:
         return AAAABody(addresses=tuple(values))

@@ -1,10 +1,8 @@
 """CAA records."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import pydantic
 
@@ -54,6 +52,7 @@ class CAABody(Model):
 class CAAModel(RecordModel[CAABody, CAARecord]):
     """The text form is `FLAGS TAG VALUE`. Tags are case-insensitive (RFC 8659 section 4.1)."""
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         records = record.at("caa.records")
         errors = list(validate_list(records, ToggleState.ON, "a non-empty list of records with flags, tag and value"))
@@ -67,31 +66,39 @@ class CAAModel(RecordModel[CAABody, CAARecord]):
             yield from _validate_caa_value(item.child("value"))
         yield from validate_unique(items, _caa_key, "combination of flags, tag and value")
 
+    @override
     def values(self, body: CAABody) -> Sequence[CAARecord]:
         return body.records
 
+    @override
     def build_body(self, values: Sequence[CAARecord]) -> CAABody:
         return CAABody(records=tuple(sorted(values, key=lambda caa: (caa.flags, caa.tag, caa.value))))
 
+    @override
     def to_rdata(self, value: CAARecord) -> bytes:
         return encode_caa(value.flags, value.tag, value.value)
 
+    @override
     def from_rdata(self, rdata: bytes) -> CAARecord:
         end = 2 + rdata[1]
         flags, tag, value = rdata[0], rdata[2:end], rdata[end:]
         return CAARecord(flags=flags, tag=decode_utf8(tag, "property tag"), value=decode_utf8(value, "property value"))
 
+    @override
     def to_text(self, value: CAARecord) -> str:
         return f"{value.flags} {value.tag} {value.value}"
 
+    @override
     def from_text(self, text: str) -> CAARecord:
         flags, tag, value = _split_text(text)
         return CAARecord(flags=parse_number(flags), tag=tag, value=value)
 
+    @override
     def normalize_text(self, text: str) -> str:
         flags, tag, value = _split_text(text)
         return f"{normalize_number(flags)} {tag.lower()} {value}"
 
+    @override
     def canonical_text(self, record: Any) -> str:
         return f'{record.flags} {escape_octets(record.tag).lower()} "{escape_octets(record.value)}"'
 

@@ -1,9 +1,7 @@
 """CNAME records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import Annotated
+from typing import Annotated, override
 
 import pydantic
 
@@ -24,6 +22,7 @@ class CNAMEBody(CompactModel):
 class CNAMEModel(NameModel[CNAMEBody]):
     """The only value is the target name."""
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         name = record.child("name")
         if name.text == APEX and toggles(CoreValidation.FORBID_CNAME_APEX) is ToggleState.ON:
@@ -33,8 +32,10 @@ class CNAMEModel(NameModel[CNAMEBody]):
             )
         yield from require_host(record.at("cname.target"))
 
+    @override
     def values(self, body: CNAMEBody) -> Sequence[str]:
         return (body.target,)
 
+    @override
     def build_body(self, values: Sequence[str]) -> CNAMEBody:
         return CNAMEBody(target=values[0])

@@ -1,12 +1,10 @@
 """The interface that every record type implements, and helpers shared between types."""
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
-from typing import Any, Final
+from typing import Any, Final, override
 
 import pydantic
 
@@ -49,7 +47,7 @@ class CoreValidation(Enum):
     FORBID_TXT_NON_PRINTABLE_ASCII = "forbid-txt-non-printable-ascii"
 
 
-ToggleLookup = Callable[[CoreValidation], ToggleState]
+type ToggleLookup = Callable[[CoreValidation], ToggleState]
 
 
 class RecordModel[BodyT: Model, ValueT](ABC):
@@ -109,9 +107,11 @@ class RecordModel[BodyT: Model, ValueT](ABC):
 class StringModel[BodyT: Model](RecordModel[BodyT, str]):
     """A record type whose value is a single string."""
 
+    @override
     def to_text(self, value: str) -> str:
         return value
 
+    @override
     def from_text(self, text: str) -> str:
         return text.strip()
 
@@ -119,18 +119,23 @@ class StringModel[BodyT: Model](RecordModel[BodyT, str]):
 class NameModel[BodyT: Model](StringModel[BodyT]):
     """A record type whose value is a domain name."""
 
+    @override
     def to_rdata(self, value: str) -> bytes:
         return to_wire(value)
 
+    @override
     def from_rdata(self, rdata: bytes) -> str:
         return name_text(rdata)
 
+    @override
     def normalize_text(self, text: str) -> str:
         return normalize_name(text)
 
+    @override
     def canonical_text(self, record: Any) -> str:
         return labels_text(record.target.labels)
 
+    @override
     def zone_file_text(self, canonical: str) -> str:
         return absolute_name(canonical)
 

@@ -1,9 +1,7 @@
 """MX records."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import pydantic
 
@@ -54,6 +52,7 @@ class MXBody(Model):
 class MXModel(RecordModel[MXBody, MXRecord]):
     """The text form is `PREFERENCE EXCHANGE`."""
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         records = record.at("mx.records")
         errors = list(
@@ -71,32 +70,41 @@ class MXModel(RecordModel[MXBody, MXRecord]):
         yield from _validate_null_mx(records, items)
         yield from validate_unique(items, _mx_key, "pair of preference and exchange")
 
+    @override
     def values(self, body: MXBody) -> Sequence[MXRecord]:
         return body.records
 
+    @override
     def build_body(self, values: Sequence[MXRecord]) -> MXBody:
         return MXBody(records=tuple(sorted(values, key=lambda mx: (mx.preference, mx.exchange))))
 
+    @override
     def to_rdata(self, value: MXRecord) -> bytes:
         return encode_mx(value.preference, value.exchange)
 
+    @override
     def from_rdata(self, rdata: bytes) -> MXRecord:
         return MXRecord(preference=int.from_bytes(rdata[:2]), exchange=name_text(rdata[2:]))
 
+    @override
     def to_text(self, value: MXRecord) -> str:
         return f"{value.preference} {value.exchange}"
 
+    @override
     def from_text(self, text: str) -> MXRecord:
         preference, _, exchange = text.partition(" ")
         return MXRecord(preference=parse_number(preference), exchange=exchange.strip())
 
+    @override
     def normalize_text(self, text: str) -> str:
         preference, _, exchange = text.partition(" ")
         return f"{normalize_number(preference)} {normalize_name(exchange)}"
 
+    @override
     def canonical_text(self, record: Any) -> str:
         return f"{record.preference} {labels_text(record.exchange.labels)}"
 
+    @override
     def zone_file_text(self, canonical: str) -> str:
         return absolute_name(canonical)
 

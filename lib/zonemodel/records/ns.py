@@ -1,9 +1,7 @@
 """NS records, which delegate a child zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import Annotated
+from typing import Annotated, override
 
 import pydantic
 
@@ -28,6 +26,7 @@ class NSBody(Model):
 class NSModel(NameModel[NSBody]):
     """Each value is the host name of a name server."""
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         yield from validate_delegation(record.child("name"))
         servers = record.at("ns.nameServers")
@@ -40,9 +39,11 @@ class NSModel(NameModel[NSBody]):
             yield from require_host(item)
         yield from validate_unique(items, lambda item: item.text, "name server")
 
+    @override
     def values(self, body: NSBody) -> Sequence[str]:
         return body.name_servers
 
+    @override
     def build_body(self, values: Sequence[str]) -> NSBody:
         return NSBody(name_servers=tuple(sorted(values)))
 

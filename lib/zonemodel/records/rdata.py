@@ -1,12 +1,10 @@
 """Record data in presentation format (RFC 1035 section 5.1, RFC 3597), for any type."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, override
 
 import dns.name
 import dns.rdata
@@ -230,33 +228,42 @@ def validate_rdata(rdata: Field, code: int) -> Iterator[FieldError]:
 class RdataModel(RecordModel[Any, bytes]):
     """A type whose body is the `rdata` list. Values are rdata, and the text form is the presentation format."""
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         return validate_rdata(record.child("rdata"), self.code)
 
+    @override
     def values(self, body: Any) -> Sequence[bytes]:
         return parse_rdatas(self.code, body)
 
+    @override
     def build_body(self, values: Sequence[bytes]) -> Any:
         return [format_rdata(self.code, value) for value in values]
 
+    @override
     def to_rdata(self, value: bytes) -> bytes:
         return value
 
+    @override
     def from_rdata(self, rdata: bytes) -> bytes:
         return rdata
 
+    @override
     def to_text(self, value: bytes) -> str:
         return format_rdata(self.code, canonical_rdata(self.code, value))
 
+    @override
     def from_text(self, text: str) -> bytes:
         return parse_rdata(self.code, text, dns.name.root)
 
+    @override
     def normalize_text(self, text: str) -> str:
         try:
             return self.to_text(self.from_text(text))
         except ValueError:
             return text
 
+    @override
     def canonical_text(self, record: Any) -> str:
         try:
             return self.to_text(record.to_wire())

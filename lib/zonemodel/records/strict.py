@@ -3,8 +3,6 @@
 The patterns describe a common subset that BIND accepts, and not everything that the standards allow.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

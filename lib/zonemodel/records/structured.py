@@ -1,9 +1,7 @@
 """Typed bodies whose fields map directly to the presentation format: SRV, PTR, SVCB, HTTPS, DS, TLSA, SSHFP and NAPTR."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import pydantic
 
@@ -115,6 +113,7 @@ class StructuredModel(RdataModel):
         self._layout = layout
         self._fields = {info.alias or name: info for name, info in record_class.model_fields.items()}
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         records = record.child(self._field).child("records")
         errors = list(
@@ -123,9 +122,11 @@ class StructuredModel(RdataModel):
         errors = errors or [error for item in records.items() for error in self._validate_fields(item)]
         yield from errors or validate_records(records, self.code, lambda item: self._format(item.value))
 
+    @override
     def values(self, body: Any) -> Sequence[bytes]:
         return [parse_rdata(self.code, self._format(record.dump())) for record in body.records]
 
+    @override
     def build_body(self, values: Sequence[bytes]) -> Any:
         return RecordsBody[Any](records=tuple(map(self._build_record, values)))
 

@@ -1,10 +1,8 @@
 """TXT records."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import pydantic
 
@@ -49,6 +47,7 @@ class TXTBody(CompactModel):
 class TXTModel(StringModel[TXTBody]):
     """Each value is the concatenation of a record's character-strings; their boundaries are not preserved."""
 
+    @override
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         values = record.at("txt.values")
         required = toggles(CoreValidation.REQUIRE_TXT_VALUES)
@@ -62,27 +61,35 @@ class TXTModel(StringModel[TXTBody]):
             yield from _validate_text(item, printable)
         yield from validate_unique(items, lambda item: item.text, "value")
 
+    @override
     def values(self, body: TXTBody) -> Sequence[str]:
         return body.values
 
+    @override
     def build_body(self, values: Sequence[str]) -> TXTBody:
         return TXTBody(values=tuple(sorted(set(values))))
 
+    @override
     def to_rdata(self, value: str) -> bytes:
         return encode_text(value)
 
+    @override
     def from_rdata(self, rdata: bytes) -> str:
         return decode_utf8(join_strings(rdata), "text")
 
+    @override
     def from_text(self, text: str) -> str:
         return text
 
+    @override
     def normalize_text(self, text: str) -> str:
         return text
 
+    @override
     def canonical_text(self, record: Any) -> str:
         return escape_octets(b"".join(record.strings))
 
+    @override
     def zone_file_text(self, canonical: str) -> str:
         return '"{}"'.format(canonical.replace('"', '\\"'))
 

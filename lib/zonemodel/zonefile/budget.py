@@ -5,8 +5,6 @@ of records takes minutes, so counting them while parsing would refuse too late. 
 and follows the directives in it. Each file is read and measured once, however often it is included.
 """
 
-from __future__ import annotations
-
 import errno
 import re
 import stat
@@ -51,7 +49,7 @@ class Unit(Enum):
     VALUES = "YAML or JSON values"
 
 
-Size = Counter[Unit]
+type Size = Counter[Unit]
 
 
 class LimitError(ZoneFileError):

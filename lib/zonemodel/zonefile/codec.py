@@ -1,7 +1,5 @@
 """Reading and writing complete zones as master files (RFC 1035 section 5)."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -53,7 +51,7 @@ class MutableRRset:
     comments: list[str] = field(default_factory=list)
 
 
-RRsets = dict[tuple[WireName, int], MutableRRset]
+type RRsets = dict[tuple[WireName, int], MutableRRset]
 
 
 def parse_zone_text(text: str, origin: str | None, name: str) -> ZoneData:

@@ -1,8 +1,6 @@
 """Durations such as `300` or `1h30m`, parsed in bounded time."""
 
-from __future__ import annotations
-
-from typing import Final
+from typing import Final, override
 
 import dns.exception
 import dns.name
@@ -24,6 +22,7 @@ def parse_duration(text: str) -> int:
 class BoundedTokenizer(dns.tokenizer.Tokenizer):
     """A tokenizer with the same bound for the durations in record data, such as the timers of an SOA record."""
 
+    @override
     def get_ttl(self) -> int:
         token = self.get()
         if len(token.value) > _MAX_CHARS:
@@ -31,6 +30,7 @@ class BoundedTokenizer(dns.tokenizer.Tokenizer):
         self.unget(token)
         return super().get_ttl()
 
+    @override
     def get_eol_as_token(self) -> dns.tokenizer.Token:
         """Report surplus text without the token numbers that dnspython's message has."""
         token = self.get()
@@ -38,6 +38,7 @@ class BoundedTokenizer(dns.tokenizer.Tokenizer):
             raise dns.exception.SyntaxError(f'unexpected "{token.value}" after the value')  # type: ignore[no-untyped-call]
         return token
 
+    @override
     def as_name(
         self,
         token: dns.tokenizer.Token,

@@ -1,7 +1,5 @@
 """Expansion of BIND's $GENERATE directive."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

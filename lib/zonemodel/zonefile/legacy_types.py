@@ -1,7 +1,5 @@
 """Parsers for record types whose text format dnspython lacks or parses more strictly than the RFCs require."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import ipaddress
@@ -16,7 +14,7 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.tokenizer
 
-FieldParser = Callable[[dns.tokenizer.Tokenizer, "dns.name.Name | None"], bytes]
+type FieldParser = Callable[[dns.tokenizer.Tokenizer, dns.name.Name | None], bytes]
 """A parser for one RDATA field. The second argument is the origin for relative names."""
 
 _SERVICE_BINDINGS: Final = (dns.rdatatype.SVCB, dns.rdatatype.HTTPS)

@@ -1,14 +1,12 @@
 """The master file parser (RFC 1035 section 5, RFC 2308 section 4, RFC 3597)."""
 
-from __future__ import annotations
-
 import copy
 import io
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final, Protocol, cast
+from typing import Final, Protocol, cast, override
 
 import dns.exception
 import dns.name
@@ -64,6 +62,7 @@ class Location:
     file: str
     line: int
 
+    @override
     def __str__(self) -> str:
         return f"{self.file}:{self.line}"
 
@@ -117,6 +116,7 @@ class EntryTokenizer(BoundedTokenizer):
     def __init__(self, text: str | io.StringIO, name: str) -> None:
         super().__init__(text, name, _ASCII_ONLY)
 
+    @override
     def get_eol_as_token(self) -> dns.tokenizer.Token:
         token = super().get_eol_as_token()
         self.comment = (token.comment or "").strip()
@@ -126,6 +126,7 @@ class EntryTokenizer(BoundedTokenizer):
 class _AsciiOnly(dns.name.IDNACodec):
     """A codec that rejects Unicode labels, because their encoding depends on the IDNA version."""
 
+    @override
     def encode(self, label: str) -> bytes:
         if not label.isascii():
             message = f"the label {label!r} is not ASCII, write it in its xn-- form (RFC 5890)"

@@ -4,8 +4,6 @@ The directory has one file per manifest, one file per page (named by digest) and
 Writes are atomic, and digests are verified on load.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

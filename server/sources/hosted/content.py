@@ -3,12 +3,10 @@
 Lines are compact and cheap to hash and compare, so an update parses only the lines that changed.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Any, Final, override
 
 from lib.base.model import encode_canonical
 from lib.zonemodel import rdtype
@@ -21,7 +19,7 @@ from server.zone.index import ZoneChanges
 from server.zone.weights import WeightedSet, Weights
 
 Line = bytes
-RRsetKey = tuple[WireName, int]
+type RRsetKey = tuple[WireName, int]
 """Owner and type of an RRset."""
 _VARIANTS_FIELD: Final = b'"variants":'
 """Finds the few lines with variants without parsing the others. Inside a JSON string, the quotes would be escaped."""
@@ -43,12 +41,15 @@ class PageLines(Collection[Line]):
         """The page digest, equal to `lib.zonemodel.snapshot.record_sets_digest` of its record sets."""
         return "sha256:" + hashlib.sha256(self.text).hexdigest()
 
+    @override
     def __iter__(self) -> Iterator[Line]:
         return iter(self.text.split(b"\n") if self.text else ())
 
+    @override
     def __len__(self) -> int:
         return self.text.count(b"\n") + 1 if self.text else 0
 
+    @override
     def __contains__(self, line: object) -> bool:
         return line in tuple(self)
 

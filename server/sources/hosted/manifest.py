@@ -1,7 +1,5 @@
 """Decoding of HostedZone objects (manifests and pages) and their assembly into verified snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

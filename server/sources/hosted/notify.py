@@ -4,8 +4,6 @@ The manager transfers these zones, but primaries notify the name servers. A serv
 the HostedZone's status, which is all that it may write.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

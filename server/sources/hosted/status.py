@@ -3,8 +3,6 @@
 Each server applies its own entry with its own field manager, and prunes the entries of servers that are gone.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

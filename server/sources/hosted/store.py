@@ -1,7 +1,5 @@
 """Loading of snapshots into the catalog, incrementally where possible."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Callable, Iterable, Iterator

@@ -5,8 +5,6 @@ never replaces a served one, and an API server outage removes no zones. A zone t
 cannot load is *withheld*: it is answered with SERVFAIL, and it keeps a new server from replacing a working one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

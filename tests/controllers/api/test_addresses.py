@@ -1,7 +1,5 @@
 """The addresses and hosts that a RecordSet discloses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for Stalled and Reconciling. `make test-gitops` also runs the cases through kstatus and the Argo CD check."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the conditions reference page is complete."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The names in grants mean the same as the patterns that store them."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.grant_names import Extent, Names, parse_pattern

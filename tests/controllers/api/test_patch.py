@@ -1,7 +1,5 @@
 """Clearing of managedFields."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.patch import stop_tracking_fields

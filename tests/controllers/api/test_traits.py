@@ -1,7 +1,5 @@
 """The table of traits agrees with the providers, and promises nothing about a provider that it does not list."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.proxy import has_no_proxy

@@ -1,7 +1,5 @@
 """The advice for frozen names blames another view only if it can be the cause, and offers no wide selector."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Each namespace's share of a ZoneHistory."""
 
-from __future__ import annotations
-
 import random
 import tracemalloc
 

@@ -1,7 +1,5 @@
 """The settings that a zone's history keeps."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.zone import parse_zone

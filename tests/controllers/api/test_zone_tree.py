@@ -1,7 +1,5 @@
 """The zone tree, and the agreement of the controllers and commands that ask it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache

@@ -1,7 +1,5 @@
 """Informer caches that a test fills by hand, to exercise one decision of the endpoint controllers without an API server."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import partial

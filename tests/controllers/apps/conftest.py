@@ -1,7 +1,5 @@
 """A harness that runs the endpoint controllers against the embedded API server."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from functools import partial
 from pathlib import Path
@@ -45,7 +43,7 @@ PROVIDER = HOSTED.provider.dump()
 MISSING_CLASS = {"name": "class"}
 EXAMPLE_CONVERSION = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
 
-Fault = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
+type Fault = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
 
 
 class ConvertingClient(Client):

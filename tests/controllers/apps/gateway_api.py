@@ -1,7 +1,5 @@
 """Minimal CRDs of the sources."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES

@@ -1,7 +1,5 @@
 """A harness that also runs the example provider, so that RecordSets become Programmed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS

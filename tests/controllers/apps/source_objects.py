@@ -1,7 +1,5 @@
 """Builders for Ingresses, Services, Gateways and routes, and for the context in which a source reads them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.endpoint import HostnameSpec

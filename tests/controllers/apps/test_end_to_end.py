@@ -1,7 +1,5 @@
 """End-to-end test from a Service to its DNS answer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Routing annotations, from several sources of one hostname to each provider's RecordSets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

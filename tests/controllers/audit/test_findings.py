@@ -1,7 +1,5 @@
 """Tests for the audit of all zones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests for the warnings about valid RecordSets."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.audit.records import record_set_warnings

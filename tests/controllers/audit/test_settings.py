@@ -1,7 +1,5 @@
 """Which transfer rules count as open to the Internet."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.audit.settings import _is_wide_open

@@ -1,7 +1,5 @@
 """Builders for Zones, RecordSets, ZoneUnits and composition inputs."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

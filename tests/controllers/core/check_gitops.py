@@ -1,7 +1,5 @@
 """Checks against kstatus and Argo CD's Lua interpreter. They need Go, so only `make test-gitops` collects them."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

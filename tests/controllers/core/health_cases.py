@@ -1,7 +1,5 @@
 """Sets of conditions, each with the health that GitOps tools must derive from it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.controllers.core.build import condition

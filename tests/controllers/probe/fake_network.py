@@ -1,7 +1,5 @@
 """In-memory name servers and resolvers."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field

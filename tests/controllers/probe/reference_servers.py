@@ -1,7 +1,5 @@
 """Name servers to probe: NSD, Knot or BIND with zones that a test edits, and one that never answers."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """Tests for parsing name server addresses."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv6Address
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the DNS client and response classification."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket
@@ -43,7 +41,7 @@ from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from lib.zonemodel.protocol.parser import parse_response
 
 QUESTION = Question("www.shop.test", dns.rdatatype.A)
-Script = Callable[[dns.message.Message, int], list[bytes]]
+type Script = Callable[[dns.message.Message, int], list[bytes]]
 
 
 def answer(query: dns.message.Message, *addresses: str, flags: dns.flags.Flag = dns.flags.AA) -> dns.message.Message:

@@ -1,7 +1,5 @@
 """Tests for FairSemaphore."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

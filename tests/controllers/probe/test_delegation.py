@@ -1,7 +1,5 @@
 """Tests for name server discovery."""
 
-from __future__ import annotations
-
 import dns.rcode
 import dns.rdatatype
 import pytest

@@ -1,7 +1,5 @@
 """Tests for probe scheduling."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace

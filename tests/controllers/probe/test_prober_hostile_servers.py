@@ -1,7 +1,5 @@
 """Tests that slow or malicious name servers affect only their own zone."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -27,7 +25,7 @@ from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import RecordType
 
 A, TXT = int(dns.rdatatype.A), int(dns.rdatatype.TXT)
-Responder = Callable[[str, str, dns.message.Message], None]
+type Responder = Callable[[str, str, dns.message.Message], None]
 
 
 class HostileServer(asyncio.DatagramProtocol):

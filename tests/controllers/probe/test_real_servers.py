@@ -1,7 +1,5 @@
 """Tests that probe real NSD, Knot and BIND servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import dns.message

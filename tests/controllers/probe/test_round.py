@@ -1,7 +1,5 @@
 """Tests for probe rounds."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 

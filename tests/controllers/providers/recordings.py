@@ -1,7 +1,5 @@
 """Exchanges with Route 53 and Cloudflare that other projects recorded. See docs/development/test-data.md."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from dataclasses import dataclass

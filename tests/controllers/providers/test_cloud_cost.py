@@ -1,7 +1,5 @@
 """The requests and virtual time that edits and drift checks take on both clouds, with the default settings."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable
@@ -44,7 +42,7 @@ from tests.support.installation import current_condition
 
 pytestmark = pytest.mark.slow
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 TRACKED = {"ownership": {"mode": "Snapshot", "ownerID": "prod"}}
 PROXIED = {"ttl": "Auto", "proxied": True}
 PAGE_SIZE = 10
@@ -400,7 +398,8 @@ async def test_long_txt_value_does_not_stop_the_zone(cloud: Cloudflare) -> None:
     )
     await cloud.restart()
 
-    await asyncio.wait_for(cloud.settle(), 120)
+    async with asyncio.timeout(120):
+        await cloud.settle()
 
 
 @only(Route53)
@@ -559,7 +558,8 @@ async def test_throttled_requests_do_not_restart_a_sync(cloud: Route53, monkeypa
     two_in_three = cycle([Fault(FaultKind.THROTTLING), Fault(FaultKind.THROTTLING), None])
     monkeypatch.setattr(cloud.aws.faults, "take", lambda _: next(two_in_three))
 
-    assert await asyncio.wait_for(cloud.count_edit("z0", "third", "192.0.2.4"), 200) == 3 * unthrottled
+    async with asyncio.timeout(200):
+        assert await cloud.count_edit("z0", "third", "192.0.2.4") == 3 * unthrottled
 
 
 @only(Cloudflare)

@@ -1,7 +1,5 @@
 """The cloud providers' clients with the proxy variables that clusters really have, and with broken ones."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -19,7 +17,7 @@ from lib.base.timestamp import utc_now
 from lib.kube.objects import ObjectKey
 from tests.controllers.providers.route53.harness import identity
 
-Call = Callable[[str], Awaitable[None]]
+type Call = Callable[[str], Awaitable[None]]
 NOT_LOOPBACK = "0.0.0.0"  # Linux connects to this machine, but the proxy variables apply.
 ODD_ENTRIES = "10.96.0.0/12,fd00:10:96::/112, [::1]:6443,fe80::1%eth0,,.svc,*.local,a b,host:port,http://[,bücher.test"
 

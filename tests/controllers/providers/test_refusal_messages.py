@@ -1,7 +1,5 @@
 """Tests for the scope of the clouds' errors, and for the causes that their messages give."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

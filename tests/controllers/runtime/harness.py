@@ -1,7 +1,5 @@
 """Run a controller for the duration of a block."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
@@ -9,7 +7,7 @@ from typing import Any
 
 from controllers.runtime.controller import Controller, Requeue
 
-Reconcile = Callable[[str], Awaitable[Requeue | None]]
+type Reconcile = Callable[[str], Awaitable[Requeue | None]]
 
 
 @asynccontextmanager

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from contextlib import suppress
@@ -324,7 +322,8 @@ async def test_only_repeated_unexpected_errors_are_reported(outcomes: list[Excep
     controller = Controller("reporting", reconciler, report_error=report_error)
     controller.enqueue("key")
     with suppress(TimeoutError):
-        await asyncio.wait_for(controller.run(), 60)
+        async with asyncio.timeout(60):
+            await controller.run()
     assert [("KeyError" in each, "secret" in each) for each in messages] == [(True, False)] * reports
     successes = len(reconciler.finished) - len(outcomes)
     assert successes == (2 if reports else 1), "a further reconcile removes the report"

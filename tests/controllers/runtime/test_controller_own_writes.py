@@ -1,7 +1,5 @@
 """A key is not reconciled again until the informers show what it wrote."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
@@ -21,7 +19,7 @@ from tests.lib.kube.informers import run_informer, thing
 from tests.lib.kube.things import COLLECTION, THINGS
 
 LAG_S = 2.0
-Action = Callable[[Client], Awaitable[object]]
+type Action = Callable[[Client], Awaitable[object]]
 
 
 @pytest.fixture(autouse=True)

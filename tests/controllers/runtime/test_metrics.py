@@ -1,7 +1,5 @@
 """Tests for the manager's metrics and health endpoints."""
 
-from __future__ import annotations
-
 import aiohttp
 import pytest
 from prometheus_client import REGISTRY

@@ -1,7 +1,5 @@
 """Tests for run_concurrently."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 

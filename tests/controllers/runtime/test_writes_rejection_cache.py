@@ -1,7 +1,5 @@
 """Tests for RejectionCache."""
 
-from __future__ import annotations
-
 import traceback
 
 from controllers.runtime.writes import REJECTION_TTL_S, RejectionCache

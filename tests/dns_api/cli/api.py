@@ -1,7 +1,5 @@
 """A synchronous API client for test setup that the CLI cannot do."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path

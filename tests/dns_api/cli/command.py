@@ -1,7 +1,5 @@
 """Helpers that run `dns-api` in the test process or as a subprocess."""
 
-from __future__ import annotations
-
 import os
 import queue
 import re

@@ -1,7 +1,5 @@
 """Fixtures that share one `dns-api up` per module and give each test its own namespace and domain."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

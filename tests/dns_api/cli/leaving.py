@@ -1,7 +1,5 @@
 """A zone on a primary server, for the tests of leaving it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET

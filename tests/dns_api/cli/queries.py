@@ -1,7 +1,5 @@
 """DNS queries that confirm the effect of a command."""
 
-from __future__ import annotations
-
 import dns.message
 import dns.query
 

@@ -1,7 +1,5 @@
 """The audit in the commands, in Events and in the metric."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shlex

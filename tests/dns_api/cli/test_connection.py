@@ -1,7 +1,5 @@
 """Tests for kubeconfig lookup and connection errors in the client commands."""
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

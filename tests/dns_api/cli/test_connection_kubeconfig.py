@@ -1,7 +1,5 @@
 """Run kubectl and dns-api with each field of a kubeconfig, and compare what the server, proxy and plugin receive."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

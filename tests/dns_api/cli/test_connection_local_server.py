@@ -1,7 +1,5 @@
 """Tests for the discovery of a local `dns-api up`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

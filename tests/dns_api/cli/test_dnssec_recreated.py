@@ -1,7 +1,5 @@
 """Signing, as the commands show it. tests/product/dnssec has validation and parents."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.dns_api.cli.command import Cli

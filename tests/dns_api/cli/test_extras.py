@@ -1,7 +1,5 @@
 """Every entry point reports a missing extra with the command that installs it."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Tests for parsing durations, addresses and output formats."""
 
-from __future__ import annotations
-
 import pytest
 import typer
 

@@ -1,7 +1,5 @@
 """Trace and lists do not call a name fine on the strength of a check that says otherwise, or that has not run."""
 
-from __future__ import annotations
-
 import json
 from unittest.mock import AsyncMock
 

@@ -1,7 +1,5 @@
 """The warnings of `dns-api key create`. tests/product/update sends updates with the keys."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

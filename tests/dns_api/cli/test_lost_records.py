@@ -1,7 +1,5 @@
 """The advice about a record that loses its target or its grant, run as it is printed."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.dns_api.cli.command import Cli

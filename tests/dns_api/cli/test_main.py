@@ -1,7 +1,5 @@
 """Tests for the CLI entry point."""
 
-from __future__ import annotations
-
 import importlib
 import re
 import signal

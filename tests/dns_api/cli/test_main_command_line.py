@@ -1,7 +1,5 @@
 """Tests for help output, shell completion and flag validation messages."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

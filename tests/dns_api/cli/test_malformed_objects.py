@@ -1,7 +1,5 @@
 """kube-apiserver stores objects that dns-api cannot parse. One of them must not break a command about the others."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

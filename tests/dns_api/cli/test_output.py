@@ -1,7 +1,5 @@
 """No command passes control characters from other people's objects to the terminal."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

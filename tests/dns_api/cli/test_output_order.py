@@ -1,7 +1,5 @@
 """Commands send requests concurrently, but their output must not depend on which response arrives first."""
 
-from __future__ import annotations
-
 import asyncio
 from itertools import pairwise
 from typing import Any

@@ -1,7 +1,5 @@
 """Output and input arrive whole through pipes that the parent process has made non-blocking."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import select

@@ -1,7 +1,5 @@
 """Tests for progress output of the ownership commands."""
 
-from __future__ import annotations
-
 import io
 import sys
 

@@ -1,7 +1,5 @@
 """Automatic PTR records through the commands, confirmed with DNS queries."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from ipaddress import ip_address
@@ -15,8 +13,8 @@ from tools.polling import poll_until
 
 pytestmark = pytest.mark.slow
 
-Run = Callable[[str], str]
-Expect = Callable[[str, str | None], None]
+type Run = Callable[[str], str]
+type Expect = Callable[[str, str | None], None]
 
 
 @pytest.fixture

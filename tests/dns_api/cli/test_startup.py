@@ -1,7 +1,5 @@
 """What the everyday commands load at start-up. Imports are most of their CPU time."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Every TLS client accepts a trusted certificate without key identifiers and rejects an untrusted one."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json
@@ -127,8 +125,7 @@ async def test_connection_is_aborted_if_its_client_closed_during_the_handshake(
             request = asyncio.create_task(client.list(ZONES))
             accepted, _ = await asyncio.to_thread(listener.accept)
         # After a close_notify alert, `recv` would return no data instead.
-        # Python 3.11.2 reports an unexpected EOF in the handshake as SSLZeroReturnError.
-        with pytest.raises((ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionError)):
+        with pytest.raises((ssl.SSLEOFError, ConnectionError)):
             await asyncio.to_thread(shake_hands_and_read, accepted)
         with pytest.raises(Unavailable):
             await request

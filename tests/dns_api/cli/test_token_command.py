@@ -1,7 +1,5 @@
 """The everyday commands of a colleague who has a named token."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for `dns-api trace`. tests/interop/check_faults.py has delegations and DNSSEC, behind a real resolver."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

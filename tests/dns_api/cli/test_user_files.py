@@ -1,7 +1,5 @@
 """Every kind of file that a user gives us: how it can be saved, and the budgets of docs/reference/limits.md."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

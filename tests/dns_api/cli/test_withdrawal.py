@@ -1,7 +1,5 @@
 """End-to-end tests for `dns-api withdrawal` on a hosted zone."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

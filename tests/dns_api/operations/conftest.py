@@ -1,7 +1,5 @@
 """Fixtures that run operations and commands against the fake API server, where a test decides what the manager reports."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator

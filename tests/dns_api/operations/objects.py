@@ -1,7 +1,5 @@
 """Objects for the zone `z.test` in the namespace `own`, and functions that script the fake API server."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -24,7 +22,7 @@ from lib.zonemodel.name import Fqdn
 from lib.zonemodel.rrset import ZoneData
 from tests.lib.kube.fake_api import FakeApi, Request, error_response
 
-Run = Callable[..., Awaitable[str]]
+type Run = Callable[..., Awaitable[str]]
 
 DOMAIN = Fqdn("z.test")
 HOSTED = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}

@@ -1,7 +1,5 @@
 """Build a record editor without an API server, and format the changes that it plans."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.meta import ProviderRef

@@ -1,7 +1,5 @@
 """Build the revisions of a zone's history, and store them in the fake API server."""
 
-from __future__ import annotations
-
 from functools import reduce
 from operator import xor
 from typing import Any

@@ -1,7 +1,5 @@
 """Import, rollback and aliases meet included and routed records."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 from unittest.mock import AsyncMock, Mock
 

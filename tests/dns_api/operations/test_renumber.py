@@ -1,7 +1,5 @@
 """Finding and replacing addresses in records."""
 
-from __future__ import annotations
-
 from ipaddress import ip_network
 
 import pytest

@@ -1,7 +1,5 @@
 """Sample zone files, and helpers that import them and compare them with an export."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

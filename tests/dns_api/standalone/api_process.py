@@ -3,8 +3,6 @@
 Writes DIR/kubeconfig, prints the URL when ready, and stops on SIGINT or SIGTERM.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging

@@ -3,8 +3,6 @@
 Each test gets its own namespace and API group, so tests can share a real server.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import ssl

@@ -1,7 +1,5 @@
 """The embedded API without TLS or authentication, for in-process tests of other behaviour."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from dns_api.standalone.apiserver.server import ApiServer

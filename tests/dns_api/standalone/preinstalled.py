@@ -1,7 +1,5 @@
 """An API server that starts from a cached data directory, to avoid reinstalling CRDs in every test."""
 
-from __future__ import annotations
-
 import atexit
 import shutil
 import tempfile
@@ -19,7 +17,7 @@ from tests.simulator.world import active_world, simulate
 TEMPLATE_SEED = -1
 """No test has this seed, so none generates a UID that the template already contains."""
 
-Installer = Callable[[Client], Awaitable[None]]
+type Installer = Callable[[Client], Awaitable[None]]
 _templates: dict[tuple[Installer, bool], Path] = {}
 """By installer, and by whether the objects have simulated timestamps."""
 

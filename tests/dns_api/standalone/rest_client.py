@@ -1,7 +1,5 @@
 """A minimal Kubernetes HTTP client for tests."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import os
@@ -64,7 +62,8 @@ class WatchStream:
 
     async def next(self) -> tuple[str, Any]:
         """Return the next event's type and object, or fail on timeout."""
-        line = await asyncio.wait_for(self._response.content.readline(), TIMEOUT_S)
+        async with asyncio.timeout(TIMEOUT_S):
+            line = await self._response.content.readline()
         assert line, "the stream ended"
         event = orjson.loads(line)
         return event["type"], event["object"]
@@ -84,7 +83,8 @@ class WatchStream:
 
     async def wait_closed(self) -> None:
         """Assert that the server closes the stream without sending more events."""
-        assert await asyncio.wait_for(self._response.content.readline(), TIMEOUT_S) == b""
+        async with asyncio.timeout(TIMEOUT_S):
+            assert await self._response.content.readline() == b""
 
 
 class RestClient:

@@ -1,7 +1,5 @@
 """An embedded API with zones in several namespaces, and clients that act in a given role."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
@@ -28,7 +26,7 @@ from server.credential import digest_entry
 from tests.dns_api.standalone.insecure import InsecureApiServer
 from tests.dns_api.standalone.rest_client import RestClient
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 OWN, SIBLING, FOREIGN = ObjectKey("team", "own"), ObjectKey("team", "sibling"), ObjectKey("other", "own")
 """Each is a Zone, and the key of one object of every kind that belongs to it."""
 EDIT_ZONE, ADMIN_ZONE = Binding(Role.EDIT, "team", OWN), Binding(Role.ADMIN, "team", OWN)

@@ -4,8 +4,6 @@ They compare status codes, reasons, error fields, warnings and objects, ignoring
 and the order of causes and managers. DNS_API_KUBE_PROGRAMS locates the Kubernetes binaries.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re

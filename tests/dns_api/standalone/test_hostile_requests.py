@@ -1,7 +1,5 @@
 """Requests that try to edit the stored object, or to cost far more than their size."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import orjson

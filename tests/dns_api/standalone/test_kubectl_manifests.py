@@ -1,7 +1,5 @@
 """dns-api reads the same objects from a file as `kubectl create --dry-run=client`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

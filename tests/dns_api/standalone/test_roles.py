@@ -1,7 +1,5 @@
 """What each role can do on every route of the embedded API, and the ways around that which an attacker would try."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """Test vectors recorded from kube-apiserver's libraries (v0.37)."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The Widget test CRD, and manifest and URL helpers."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import dataclass
 from typing import Any

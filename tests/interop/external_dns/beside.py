@@ -1,7 +1,5 @@
 """Follow the Route 53 guide's import in a zone that external-dns goes on writing."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

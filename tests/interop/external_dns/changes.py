@@ -1,7 +1,5 @@
 """A seeded sequence of ordinary changes to the applications of a cluster. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum

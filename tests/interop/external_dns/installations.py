@@ -4,8 +4,6 @@ Route 53 is moto, Cloudflare is our fake, and one stand-in webhook takes the pla
 are invented: each kind, with and without the annotations that the installation uses, on a public and an internal Gateway.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

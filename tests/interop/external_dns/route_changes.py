@@ -1,7 +1,5 @@
 """A seeded sequence of changes to Gateways, their listeners, and routes with several parents. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count, cycle, product
@@ -21,7 +19,7 @@ ROUTE_COUNT = 20
 AVOIDED_DIFFERENCES = ("A route's status is stale, Unknown or missing", "Lost addresses, listeners or acceptance")
 """A parent is undecided only until it first accepts a route. The comparison waits for the grace periods."""
 
-Reference = tuple[str, str]
+type Reference = tuple[str, str]
 """A parent, and the side of one listener or an empty string for all."""
 
 

@@ -1,7 +1,5 @@
 """external-dns and the dns-api chart on one kube-apiserver, with moto as Route 53."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -64,7 +62,7 @@ ROUTING_FIELDS = ("SetIdentifier", "Weight", "Failover", "Region", "GeoLocation"
 OWNERSHIP_LABELS = ("_dnsweaver-state", "_dw-p.")
 TIMEOUT_S = 240
 
-Records = dict[str, set[str]]
+type Records = dict[str, set[str]]
 
 
 def code_blocks(language: str) -> list[str]:

@@ -1,7 +1,5 @@
 """The migration guide, for one of two external-dns instances that share 20 zones: trial, switch and rollback."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections import Counter
@@ -54,9 +52,9 @@ FLAGS = {
 }
 PREDICTED_DIFFERENCES = ("Newer annotation prefix", "Different TTLs for A and AAAA", "Other unsupported annotations")
 
-Key = tuple[str, str, str]
+type Key = tuple[str, str, str]
 """A name, type and set identifier."""
-Snapshot = dict[Key, str]
+type Snapshot = dict[Key, str]
 
 
 def workloads(owner: str, address: str, alias: str) -> Iterator[Manifest]:

@@ -5,8 +5,6 @@ the members of all names that have one set identifier.
 DNS_API_SEED selects another sequence of changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
@@ -66,7 +64,7 @@ FLAGS = (
 )
 REGISTRY_VALUE = "heritage=external-dns"
 
-ZoneIds = Mapping[str, str]
+type ZoneIds = Mapping[str, str]
 """One zone for each of `DOMAINS`."""
 
 

@@ -1,7 +1,5 @@
 """The objects that both programs read. Keyword arguments are external-dns annotations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from lib.kube.objects import Manifest

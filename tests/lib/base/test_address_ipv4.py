@@ -1,7 +1,5 @@
 """The quick paths for IPv4 addresses, which must agree with the `ipaddress` module."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv4Network
 
 import pytest

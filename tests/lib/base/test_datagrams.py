@@ -1,7 +1,5 @@
 """Batches of datagrams on real sockets."""
 
-from __future__ import annotations
-
 import errno
 import select
 import socket

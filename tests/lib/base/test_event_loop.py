@@ -1,7 +1,5 @@
 """The event loop of the long-running processes."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that one tenant's backlog or expensive work does not hold up the others."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

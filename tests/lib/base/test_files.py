@@ -1,7 +1,5 @@
 """The reader of users' files, and the writer of files."""
 
-from __future__ import annotations
-
 import errno
 import io
 import os

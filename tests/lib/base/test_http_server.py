@@ -1,7 +1,5 @@
 """The shared HTTP listener bounds memory and connections without locking prompt clients out."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import gzip
@@ -25,7 +23,7 @@ pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
 LIMITS = HttpLimits(connections=16, buffered_bytes=1_000_000, shutdown_s=30)
 HEAD = b"POST / HTTP/1.1\r\nHost: x\r\n"
 WATCH = b"GET /watch HTTP/1.1\r\nHost: x\r\n\r\n"
-Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 def post(size: int) -> bytes:

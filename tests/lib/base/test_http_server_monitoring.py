@@ -1,7 +1,5 @@
 """Tests for the health and metrics listener."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncIterator, Iterator
@@ -35,7 +33,8 @@ async def send(connection: socket.socket, octets: bytes = REQUEST) -> bytes:
     loop = asyncio.get_running_loop()
     try:
         await loop.sock_sendall(connection, octets)
-        return await asyncio.wait_for(loop.sock_recv(connection, 10_000), 5)
+        async with asyncio.timeout(5):
+            return await loop.sock_recv(connection, 10_000)
     except ConnectionError:
         return b""
 

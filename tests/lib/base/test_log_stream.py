@@ -1,7 +1,5 @@
 """Tests for the non-blocking log stream."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The limit of a memo."""
 
-from __future__ import annotations
-
 from lib.base.memo import ENTRY_BYTES, Memo
 
 LIMIT = 100 * ENTRY_BYTES

@@ -1,7 +1,5 @@
 """OverlayDict behaves like a dict, and its copies are independent."""
 
-from __future__ import annotations
-
 from itertools import product
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Which addresses and host names are private data."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.base.private import is_local_name, is_private_target

@@ -1,7 +1,5 @@
 """A client is an IPv4 address or an IPv6 /64."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.base.remote_client import client_key

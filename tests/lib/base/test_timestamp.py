@@ -1,7 +1,5 @@
 """Tests for parsing HTTP dates and Retry-After."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """Fixtures for the fake API server."""
 
-from __future__ import annotations
-
 from tests.lib.kube.fake_api_fixtures import api, client
 
 __all__ = ["api", "client"]

@@ -3,8 +3,6 @@
 It serves real HTTP and supports pagination, watch history, resourceVersions, preconditions, merge patches and dry runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import weakref
@@ -15,8 +13,8 @@ from typing import Any, Self
 import orjson
 from aiohttp import web
 
-Json = dict[str, Any]
-Interceptor = Callable[["Request"], web.StreamResponse | None]
+type Json = dict[str, Any]
+type Interceptor = Callable[[Request], web.StreamResponse | None]
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """The `api` and `client` fixtures, for import into conftest files and test modules."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Run an informer for Things, and record the events that it delivers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress

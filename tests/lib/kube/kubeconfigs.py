@@ -1,7 +1,5 @@
 """Write kubeconfig files for tests."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """An HTTPS API server without objects, and proxies for it. They record how each client identifies itself."""
 
-from __future__ import annotations
-
 import json
 import select
 import socket

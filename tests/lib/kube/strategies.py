@@ -1,7 +1,5 @@
 """A Hypothesis strategy for JSON values."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 JSON = st.recursive(

@@ -1,7 +1,5 @@
 """Tests for credentials that change while a client is open, and for clients that are derived from it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -63,7 +61,8 @@ async def test_sign_in_of_minutes_is_shared_and_outlasts_timeouts(
         await client.list(THINGS)
         await asyncio.sleep(2)
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(client.list(THINGS), 10)
+            async with asyncio.timeout(10):
+                await client.list(THINGS)
         await asyncio.gather(client.list(THINGS), client.list(THINGS))
     assert [each.headers["Authorization"] for each in api.requests] == ["Bearer 1", "Bearer 2", "Bearer 2"]
 

@@ -1,7 +1,5 @@
 """The queue of writes that wait for a batch."""
 
-from __future__ import annotations
-
 import asyncio
 
 from lib.kube.batch import BatchedResponse, BatchedWrite, BatchQueue

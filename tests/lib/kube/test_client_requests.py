@@ -1,7 +1,5 @@
 """Less common requests and responses: tables, bookmarks, discovery, warnings and connection errors."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import gc

@@ -1,7 +1,5 @@
 """Tests for kubeconfig lookup, credentials and TLS settings."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ipaddress

@@ -1,7 +1,5 @@
 """Tests that one hostile object neither breaks a list or watch nor makes it use much memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

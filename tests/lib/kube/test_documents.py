@@ -1,7 +1,5 @@
 """Manifests that are empty, ambiguous or not representable in JSON."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for manifest loading and per-document errors."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

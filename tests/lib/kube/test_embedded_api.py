@@ -1,7 +1,5 @@
 """Integration tests for the client library against the embedded API server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing, asynccontextmanager, suppress

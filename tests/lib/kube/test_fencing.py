@@ -1,7 +1,5 @@
 """Work that is cancelled at its next step once leadership is lost."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

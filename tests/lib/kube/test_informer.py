@@ -1,7 +1,5 @@
 """Tests for informer recovery from compaction, disconnects, stalls and restarts."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -83,7 +81,7 @@ async def test_watch_events_update_the_cache(api: FakeApi, recorder: Recorder) -
     assert list_count(api) == 1
 
 
-Expiry = Callable[[FakeApi], None]
+type Expiry = Callable[[FakeApi], None]
 
 
 def expire_in_stream(api: FakeApi) -> None:
@@ -331,7 +329,8 @@ async def test_restore_is_detected_without_a_watch_event(api: FakeApi, recorder:
 
 async def test_invalidate_interrupts_the_watch_and_relists(api: FakeApi, recorder: Recorder) -> None:
     recorder.informer.invalidate()
-    await asyncio.wait_for(recorder.informer.listed.wait(), 1)
+    async with asyncio.timeout(1):
+        await recorder.informer.listed.wait()
     assert list_count(api) == 2
 
 
@@ -339,7 +338,8 @@ async def test_refresh_finds_a_write_that_the_watch_has_not_delivered(api: FakeA
     stored = api.stored(COLLECTION, "ns", "a")  # Changing it in place sends no event.
     stored["spec"]["size"] = 2
     stored["metadata"]["resourceVersion"] = "3"
-    await asyncio.wait_for(recorder.informer.refresh(), 1)
+    async with asyncio.timeout(1):
+        await recorder.informer.refresh()
     assert (recorder.state["a"], list_count(api)) == (2, 2)
 
 
@@ -358,7 +358,8 @@ async def test_refresh_does_not_count_a_list_that_began_earlier(api: FakeApi, re
 
 async def test_failed_refresh_leaves_the_cache_in_use(api: FakeApi, recorder: Recorder) -> None:
     api.intercept(lambda request: error_response(403, "Forbidden"))
-    await asyncio.wait_for(recorder.informer.refresh(), 1)
+    async with asyncio.timeout(1):
+        await recorder.informer.refresh()
     assert recorder.informer.listed.is_set()
     assert recorder.state == {"a": 1, "b": 1, "c": 1}
 

@@ -1,7 +1,5 @@
 """A property test that runs an informer through random writes and server failures."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -7,7 +5,7 @@ from hypothesis import strategies as st
 from lib.kube.informer import CacheEntry, Change, Indexer, ObjectVersion
 from lib.kube.objects import ObjectKey
 
-Value = tuple[str, int]
+type Value = tuple[str, int]
 NAMES = st.sampled_from("abcd")
 VALUES = st.tuples(st.sampled_from("xyz"), st.integers(0, 3))
 PUT = st.tuples(st.just("put"), NAMES, VALUES)

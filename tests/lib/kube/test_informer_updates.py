@@ -1,7 +1,5 @@
 """Tests for informers that reuse the cached version of an object, and tell a change of its status from others."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Callable
@@ -68,7 +66,7 @@ class Candidate:
             await self.task
 
 
-CandidateFactory = Callable[..., Candidate]
+type CandidateFactory = Callable[..., Candidate]
 
 
 @pytest.fixture

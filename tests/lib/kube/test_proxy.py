@@ -1,7 +1,5 @@
 """Tests for the proxy variables. `tests/dns_api/cli/test_connection_kubeconfig.py` compares those that need no DNS with kubectl."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.kube.client import Client

@@ -1,7 +1,5 @@
 """Tests for throttled requests, and their effect on fencing and leader election."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 

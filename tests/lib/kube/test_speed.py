@@ -1,7 +1,5 @@
 """Bounds on the work that the client and the informer do for each object."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress

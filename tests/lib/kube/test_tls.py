@@ -1,7 +1,5 @@
 """Tests for TLS connection cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

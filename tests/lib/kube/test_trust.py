@@ -1,7 +1,5 @@
 """Which kubeconfig files, certificates and requests are trusted."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

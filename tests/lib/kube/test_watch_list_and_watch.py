@@ -1,7 +1,5 @@
 """Tests for the `list_and_watch` iterator."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing

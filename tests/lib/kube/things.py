@@ -1,7 +1,5 @@
 """The sample resource `Thing`, for the tests of the client and the informer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from lib.kube.objects import ResourceRef

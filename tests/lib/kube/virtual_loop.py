@@ -4,8 +4,6 @@ The clock jumps to the next timer when no callback or socket is ready. It does n
 so tests that use threads need a regular loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 from collections.abc import Callable

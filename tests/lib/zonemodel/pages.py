@@ -1,7 +1,5 @@
 """Pagination of a whole zone at once. The hosted provider does it incrementally, with the same `page_index`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from lib.zonemodel.hosted_zone import HostedRecordSet

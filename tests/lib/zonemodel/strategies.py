@@ -1,7 +1,5 @@
 """Hypothesis strategies for domain names."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 LABELS = st.from_regex(r"[a-z0-9]([a-z0-9-]{0,8}[a-z0-9])?", fullmatch=True)

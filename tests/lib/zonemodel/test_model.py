@@ -1,7 +1,5 @@
 """Models that share memory between their instances."""
 
-from __future__ import annotations
-
 import sys
 
 from lib.zonemodel.hosted_zone import HostedRecordSet

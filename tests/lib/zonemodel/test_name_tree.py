@@ -1,7 +1,5 @@
 """Tests for wildcard matching (RFC 4592 sections 2.2.1 and 3.3.1)."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.zonemodel.name import NameTree

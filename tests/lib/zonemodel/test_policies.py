@@ -1,7 +1,5 @@
 """A table for the TXT values that a shell leaves of a mail policy without quotes."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.zonemodel.policies import is_only_first_tag

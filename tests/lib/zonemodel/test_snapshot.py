@@ -1,7 +1,5 @@
 """Tests for hosted zone snapshots: digests, pagination, serials and RRsets."""
 
-from __future__ import annotations
-
 import random
 
 import orjson

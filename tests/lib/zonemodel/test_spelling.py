@@ -1,7 +1,5 @@
 """The capital letters of targets, which typed bodies cannot hold."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for write verification."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import pytest

@@ -1,7 +1,5 @@
 """Runs the backend contract tests against each backend in the ownership package."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

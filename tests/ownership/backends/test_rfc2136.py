@@ -1,7 +1,5 @@
 """Tests for the DNS UPDATE backend against BIND and Knot."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import itertools

@@ -1,7 +1,5 @@
 """Tests for the master file backend."""
 
-from __future__ import annotations
-
 import asyncio
 import stat
 from collections.abc import Coroutine

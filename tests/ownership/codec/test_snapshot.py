@@ -1,7 +1,5 @@
 """Round-trip, determinism, integrity and size limit tests for the snapshot codec."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests that decode independently built snapshots and reject malformed ones."""
 
-from __future__ import annotations
-
 import json
 import tracemalloc
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Instrumented Route 53 and Cloudflare fakes. They run in threads, so a test can kill a manager mid-request."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -25,8 +23,8 @@ from tests.controllers.providers.route53.fake.server import WRITES, FakeAws, ser
 from tests.helm.rbac_proxy import background_loop
 from tests.ownership.fake_zone import FakeBackend, run
 
-Object = dict[str, Any]
-Change = tuple[str, str, str]
+type Object = dict[str, Any]
+type Change = tuple[str, str, str]
 """Action, record name and record type."""
 REFS = {
     each.kind: each for each in (SECRETS, CLOUDFLARE_IDENTITIES, ROUTE53_IDENTITIES, ZONE_CLASSES, ZONES, RECORD_SETS)

@@ -3,8 +3,6 @@
 Admission webhooks are not registered, so invalid objects can reach the controllers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import ssl

@@ -1,7 +1,5 @@
 """Fixtures for a cluster of separate processes, for import into test modules."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import AsyncIterator
 from pathlib import Path

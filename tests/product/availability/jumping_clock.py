@@ -1,7 +1,5 @@
 """Run `dns-api` with a wall clock that jumps by a day or two every half second."""
 
-from __future__ import annotations
-
 import time
 
 from dns_api.cli.main import main

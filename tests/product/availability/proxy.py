@@ -1,7 +1,5 @@
 """A TCP proxy for interrupting connections between a manager and the API server."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from types import TracebackType

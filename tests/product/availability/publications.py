@@ -1,7 +1,5 @@
 """Record every published version of a HostedZone."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

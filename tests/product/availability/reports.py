@@ -1,7 +1,5 @@
 """What `dns-api doctor` and the chart's alerts report about running processes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """Run the embedded API server with a short watch history."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from pathlib import Path

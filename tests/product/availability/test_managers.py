@@ -1,7 +1,5 @@
 """Manager and API server failures during a batch lose no changes and publish none twice."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """During a rolling restart of two name servers, every query succeeds within one retry."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections import Counter
@@ -63,7 +61,7 @@ class Load:
     async def _query(self, target: DnsClient) -> bool:
         with suppress(OSError):
             query = dns.message.make_query(self._name, "A")
-            async with asyncio.timeout(REPLY_S):  # dnspython's own timeout can lose a cancellation on Python 3.11.
+            async with asyncio.timeout(REPLY_S):
                 reply = await query_udp(query, target.host, port=target.port)
             assert records(reply.answer) == self._expected, reply
             return True

@@ -1,7 +1,5 @@
 """Faults that last: DNS keeps its answers where it can, and status, doctor and the alerts say what is wrong."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """When the leader fails during a provider batch, its successor finishes without repeating changes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import secrets

@@ -1,7 +1,5 @@
 """Cases for objects that bypassed admission, as happens when a backup is restored before the webhook is installed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, PROVIDERS, ZONE_UNITS

@@ -1,7 +1,5 @@
 """A shared installation, seeded with objects that bypassed admission."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.product.contract import admission_bypass_cases

@@ -1,7 +1,5 @@
 """Cases that produce each condition reason set by the core controller or the hosted provider."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS

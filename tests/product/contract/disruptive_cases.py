@@ -1,7 +1,5 @@
 """Cases that must run alone because they change the hosted Provider or name server readiness."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.group import ENDPOINT_SLICES, PROVIDERS

@@ -1,7 +1,5 @@
 """Apply each operation to both the running product and the reference model."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """A test Provider. The test acts as its controller by writing ZoneClass and ZoneUnit status."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -22,7 +20,7 @@ UNREACHABLE = {
     "timeoutSeconds": 1,
 }
 
-ReportedConditions = tuple[str, str, str]
+type ReportedConditions = tuple[str, str, str]
 """A condition's type, status and reason."""
 
 

@@ -1,7 +1,5 @@
 """An in-process API server with a manager and name server that can be restarted separately."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from controllers.providers.hosted.config import HostedConfig

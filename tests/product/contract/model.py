@@ -4,8 +4,6 @@ A running manager may observe any subset of consecutive writes, so the model acc
 then adopts the observed one. Ownership established at a checkpoint must not change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -14,7 +12,7 @@ OWNER, TEAM = "owner", "team"
 ONE, TWO = "one", "two"
 HOMES = {ONE: OWNER, TWO: TEAM}
 
-Status = tuple[str, str]
+type Status = tuple[str, str]
 """A condition's status and reason."""
 GOOD: Status = ("True", "Accepted")
 SERVED: Status = ("True", "Programmed")

@@ -1,7 +1,5 @@
 """Read the state to compare with the model, from the API and over DNS."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import dns.message

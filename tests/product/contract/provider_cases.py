@@ -2,8 +2,6 @@
 unchanged.
 """
 
-from __future__ import annotations
-
 from tests.product.contract.fake_provider import FakeProvider
 from tests.product.contract.reason_case import WWW, Combination, ReasonCase
 from tests.product.harness import Harness

@@ -1,7 +1,5 @@
 """Test cases for condition reasons."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
 
@@ -12,9 +10,9 @@ from tests.product.harness import Harness
 WWW = claim("www", "A", "192.0.2.1")
 OBJECTS = {"ZoneClass": (ZONE_CLASSES, ZONE_CLASS), "Zone": (ZONES, ZONE), "RecordSet": (RECORD_SETS, WWW.name)}
 
-Combination = tuple[str, str, str, str]
+type Combination = tuple[str, str, str, str]
 """Kind, condition type, status and reason."""
-Steps = Callable[[Harness], Awaitable[None]]
+type Steps = Callable[[Harness], Awaitable[None]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """Forced re-creation, invalid payloads and badly timed deletions."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import AsyncIterator

@@ -3,8 +3,6 @@
 Hypothesis chooses the steps and one seed for each step's details, which keeps long runs easy to reproduce.
 """
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import Coroutine

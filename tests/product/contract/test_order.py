@@ -2,8 +2,6 @@
 exists.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from itertools import permutations

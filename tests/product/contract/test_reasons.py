@@ -1,7 +1,5 @@
 """Every condition reason of the core kinds is reached through the API."""
 
-from __future__ import annotations
-
 import asyncio
 import traceback
 

@@ -1,7 +1,5 @@
 """Large zones span several ZoneUnit parts and HostedZone pages, and an edit rewrites only the affected ones."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter
@@ -35,7 +33,7 @@ MEMORY_LIMIT_MB = 1500
 COUNT = effort(1_200, full=5_300)
 TXT_REPEATS = effort(660, full=60)  # Longer values make the smaller zone span several parts and pages too.
 
-Versions = dict[tuple[str, ObjectKey], str]
+type Versions = dict[tuple[str, ObjectKey], str]
 
 
 def claims(count: int) -> list[Claim]:

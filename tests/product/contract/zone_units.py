@@ -1,7 +1,5 @@
 """ZoneUnit manifests for the hosted provider, as restored from a backup."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from tests.product.claim import ZONE, ZONE_CLASS

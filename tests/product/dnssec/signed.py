@@ -1,7 +1,5 @@
 """Helpers for signed zones with short TTLs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """State that this version does not write is reported and left as it is."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A signed Zone can be renamed, or moved to another namespace or class, without a negative answer or new keys."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

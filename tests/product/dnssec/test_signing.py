@@ -1,7 +1,5 @@
 """The life cycle of a signed zone, through the API, the CLI and DNS."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from dataclasses import replace
 from pathlib import Path

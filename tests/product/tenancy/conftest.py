@@ -1,7 +1,5 @@
 """Fixtures for a zone owner and a tenant in separate namespaces."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

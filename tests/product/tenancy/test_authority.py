@@ -1,7 +1,5 @@
 """The authority rule end to end: a tenant cannot change the answers for another namespace's names."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

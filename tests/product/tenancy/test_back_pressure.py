@@ -1,7 +1,5 @@
 """The writes and bytes ahead of an edit do not grow with another tenant's burst. See docs/security.md."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 

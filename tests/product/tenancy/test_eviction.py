@@ -1,7 +1,5 @@
 """`dns-api zone evict`, and the names that a broad grant does not give away."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A tenant cannot take names that it was not granted."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 

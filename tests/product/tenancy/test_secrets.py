@@ -1,7 +1,5 @@
 """Conditions, Events and admission errors do not reveal grants to other tenants."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable

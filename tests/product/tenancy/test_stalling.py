@@ -1,7 +1,5 @@
 """Expensive patterns, CEL rules and objects from one tenant do not stall other requests."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

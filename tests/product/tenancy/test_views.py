@@ -1,7 +1,5 @@
 """The tenant rules for records that do not come from a tenant's own RecordSet: included and transferred ones."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Final

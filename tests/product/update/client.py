@@ -1,7 +1,5 @@
 """Create UpdateKeys, and send updates written in a subset of nsupdate's syntax."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from base64 import b64encode

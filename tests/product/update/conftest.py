@@ -1,7 +1,5 @@
 """On a real control plane, these tests need an installation with the update gateway."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Adoption of existing records, the case of targets, bursts and dyndns2."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """`dns-api key`."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The PowerDNS API of `dns-api up`: every route with every kind of key, and the effects of a PATCH."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

@@ -1,7 +1,5 @@
 """Dynamic updates through the name server's address."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AbstractContextManager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The responder's cache: what it saves, what it must not change, and its size."""
 
-from __future__ import annotations
-
 import tracemalloc
 from dataclasses import replace
 from itertools import product

@@ -1,7 +1,5 @@
 """Tests for CHAOS-class version and identity queries (RFC 4892)."""
 
-from __future__ import annotations
-
 import dns.flags
 import dns.message
 import dns.rcode

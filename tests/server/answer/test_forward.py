@@ -1,7 +1,5 @@
 """Forwarding to the update gateway is bounded and does not block queries."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncGenerator

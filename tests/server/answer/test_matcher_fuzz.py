@@ -1,7 +1,5 @@
 """Property tests that the matcher never raises, replies to a response or exceeds the size limit."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that replay and extend the coverage-guided fuzzing corpus."""
 
-from __future__ import annotations
-
 import inspect
 from pathlib import Path
 from types import CodeType, ModuleType

@@ -1,7 +1,5 @@
 """Missing names share cache entries, and each still gets the bytes that its own lookup would give."""
 
-from __future__ import annotations
-
 from itertools import permutations, product
 from random import Random
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Tests for response rate limiting."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
 

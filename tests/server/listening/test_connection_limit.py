@@ -1,7 +1,5 @@
 """Tests for TCP connection limits, fairness and out-of-order responses (RFC 7766, RFC 9210)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import resource
@@ -176,7 +174,8 @@ async def test_queries_reset_idle_timeout() -> None:
             writer.write(framed(query()))
             assert await read_id(reader) == 1
             await asyncio.sleep(0.1)
-        assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
+        async with asyncio.timeout(WAIT_TIMEOUT_S):
+            assert await reader.read() == b""
         writer.close()
 
 
@@ -364,7 +363,8 @@ async def run_listeners(delegate: StreamingDelegate, idle_s: float = 10.0) -> As
 
 
 async def read_id(reader: asyncio.StreamReader) -> int:
-    size = int.from_bytes(await asyncio.wait_for(reader.readexactly(2), WAIT_TIMEOUT_S), "big")
+    async with asyncio.timeout(WAIT_TIMEOUT_S):
+        size = int.from_bytes(await reader.readexactly(2), "big")
     return int.from_bytes((await reader.readexactly(size))[:2], "big")
 
 
@@ -381,7 +381,8 @@ async def test_queries_are_answered_during_transfer_on_same_connection() -> None
         delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
         writer.write_eof()
-        assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
+        async with asyncio.timeout(WAIT_TIMEOUT_S):
+            assert await reader.read() == b""
         writer.close()
 
 
@@ -394,7 +395,8 @@ async def test_half_closed_connection_receives_full_transfer() -> None:
         assert await read_id(reader) == 1
         delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
-        assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
+        async with asyncio.timeout(WAIT_TIMEOUT_S):
+            assert await reader.read() == b""
         writer.close()
 
 
@@ -407,7 +409,8 @@ async def test_connection_waiting_for_transfer_does_not_time_out() -> None:
         assert await read_id(reader) == 1
         for _ in range(3):
             idle_reader, idle_writer = await asyncio.open_connection("127.0.0.1", port)
-            assert await asyncio.wait_for(idle_reader.read(), WAIT_TIMEOUT_S) == b""
+            async with asyncio.timeout(WAIT_TIMEOUT_S):
+                assert await idle_reader.read() == b""
             idle_writer.close()
         delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
@@ -441,7 +444,8 @@ async def test_failed_transfer_aborts_connection() -> None:
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         assert await read_id(reader) == 1
         with contextlib.suppress(ConnectionResetError):
-            assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
+            async with asyncio.timeout(WAIT_TIMEOUT_S):
+                assert await reader.read() == b""
         writer.close()
 
 

@@ -1,7 +1,5 @@
 """What the limits count, and which connection makes room for a new client."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from unittest.mock import Mock

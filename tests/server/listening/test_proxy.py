@@ -1,7 +1,5 @@
 """Tests for PROXY protocol version 2."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Tests for wildcard addresses, SO_REUSEPORT and shutdown of UDP sockets."""
 
-from __future__ import annotations
-
 import socket
 import threading
 

@@ -1,7 +1,5 @@
 """Tests for DNS over TCP (RFC 7766)."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 

@@ -1,7 +1,5 @@
 """Tests for DNS over TLS (RFC 7858), padding (RFC 7830, RFC 8467) and certificate reloading."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

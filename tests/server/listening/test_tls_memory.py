@@ -1,7 +1,5 @@
 """A TLS session keeps little memory, and reports the rest."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """TCP clients take turns, however many connections each has."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import Mock
 

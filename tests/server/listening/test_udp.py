@@ -1,7 +1,5 @@
 """The Python listener's batches."""
 
-from __future__ import annotations
-
 import socket
 from itertools import count
 

@@ -1,7 +1,5 @@
 """A fake dnstap collector."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import struct

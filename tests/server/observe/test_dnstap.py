@@ -1,7 +1,5 @@
 """Tests for dnstap."""
 
-from __future__ import annotations
-
 import importlib
 import subprocess
 from pathlib import Path

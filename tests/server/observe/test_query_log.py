@@ -1,7 +1,5 @@
 """Tests for the query log."""
 
-from __future__ import annotations
-
 import pytest
 import structlog.testing
 

@@ -1,7 +1,5 @@
 """Queries and signed zones for the differential tests of the native matcher."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import dns.dnssec

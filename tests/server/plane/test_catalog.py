@@ -1,7 +1,5 @@
 """Differential tests: native bulk loading either matches the Python loader or falls back to it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The warning about a Rust extension that is absent or broken. These tests do not need the extension."""
 
-from __future__ import annotations
-
 import sys
 from importlib.machinery import PathFinder
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Differential tests for CNAME and DNAME chains across zones, which the native matcher must answer itself."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from itertools import product

@@ -1,7 +1,5 @@
 """Differential tests: the native matcher either responds exactly like the Python matcher or falls back to it."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from itertools import product

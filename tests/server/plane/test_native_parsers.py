@@ -1,7 +1,5 @@
 """Differential tests: the native parsers for files and snapshots agree with dnspython."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -1,7 +1,5 @@
 """Native UDP workers: atomic zone updates, load shedding and fallback to Python."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Generated zone files have the same records for the Python parser, the Rust parser and BIND."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from random import Random

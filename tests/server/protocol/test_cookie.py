@@ -1,7 +1,5 @@
 """Tests for DNS cookies (RFC 7873, RFC 9018)."""
 
-from __future__ import annotations
-
 import secrets
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests for EDNS(0) (RFC 6891)."""
 
-from __future__ import annotations
-
 import struct
 
 import dns.edns

@@ -1,7 +1,5 @@
 """Tests for NSID (RFC 5001), edns-tcp-keepalive (RFC 7828) and Extended DNS Errors (RFC 8914)."""
 
-from __future__ import annotations
-
 import dns.edns
 import dns.message
 import dns.opcode

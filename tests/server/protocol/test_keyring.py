@@ -1,7 +1,5 @@
 """Tests for TSIG key files."""
 
-from __future__ import annotations
-
 import base64
 import errno
 import subprocess

@@ -1,7 +1,5 @@
 """A master file either loads or is rejected with an error, and never affects other zones."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from random import Random

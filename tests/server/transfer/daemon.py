@@ -1,7 +1,5 @@
 """Helpers that run NSD, Knot and BIND as primaries or secondaries."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable

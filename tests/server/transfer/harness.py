@@ -1,7 +1,5 @@
 """Helpers that run dns-api as a primary and request transfers from it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Build successive versions of a zone, and record them in a journal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Tests for parsing peers, transfer ACLs and transfer options."""
 
-from __future__ import annotations
-
 import pytest
 import typer
 

@@ -1,7 +1,5 @@
 """Tests that transfers resume correctly after the server is killed."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Tests for zone diffs and the in-memory journal."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

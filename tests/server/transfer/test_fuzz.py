@@ -1,7 +1,5 @@
 """Property tests with corrupted transfer, NOTIFY and TSIG requests."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests for serving AXFR (RFC 5936) and IXFR (RFC 1995)."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AsyncExitStack, aclosing
 from pathlib import Path

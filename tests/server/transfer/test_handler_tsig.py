@@ -1,7 +1,5 @@
 """Tests for TSIG (RFC 8945), cross-checked with dnspython."""
 
-from __future__ import annotations
-
 import time
 
 import dns.message

@@ -1,7 +1,5 @@
 """The journal is used only for the version that it ends at."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

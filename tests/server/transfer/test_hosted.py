@@ -1,7 +1,5 @@
 """Tests for transfers of zones served from HostedZone objects."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for on-disk journals, including recovery from corruption."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterable

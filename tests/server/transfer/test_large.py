@@ -1,7 +1,5 @@
 """Tests that transfers of a 100,000-record zone are atomic and do not block queries."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import struct

@@ -1,7 +1,5 @@
 """Tests for encoding and parsing transfer messages, cross-checked with dnspython."""
 
-from __future__ import annotations
-
 import dns.exception
 import dns.message
 import dns.name

@@ -1,7 +1,5 @@
 """Tests that the native and Python transfer encoders produce the same messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 

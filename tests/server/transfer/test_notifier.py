@@ -1,7 +1,5 @@
 """Tests for outgoing NOTIFY messages (RFC 1996)."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import AsyncIterator

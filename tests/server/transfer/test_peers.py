@@ -1,7 +1,5 @@
 """Which requests and responses of other servers are believed."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Interoperability tests with NSD, Knot and BIND as secondaries, using AXFR, IXFR, NOTIFY and TSIG."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The warnings about refused transfers and unknown keys, and their rate limits."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Transfers keep large work off the event loop, avoid needless work, and report only what happened."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

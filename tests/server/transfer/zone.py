@@ -1,7 +1,5 @@
 """Helpers that generate, edit and fetch zones in transfer tests."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from dataclasses import dataclass, field
@@ -22,7 +20,7 @@ from tests.support.name_servers import HOST
 SERIAL_TIMEOUT_S = 60.0
 TIMEOUT_S = 0.2
 
-RecordTuple = tuple[str, int, str, str]
+type RecordTuple = tuple[str, int, str, str]
 
 
 def keyring() -> dict[dns.name.Name, dns.tsig.Key]:

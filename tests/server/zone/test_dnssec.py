@@ -1,7 +1,5 @@
 """Tests for zones with incomplete or inconsistent DNSSEC records."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -25,7 +23,7 @@ from tests.server.conftest import ZONES
 
 TYPES = ("A", "NS", "DS", "TXT", "NSEC", "NSEC3", "RRSIG", "ANY", "DNSKEY")
 DENIALS = {rdtype.NSEC, rdtype.NSEC3}
-Damage = Callable[[RRset], RRset | None]
+type Damage = Callable[[RRset], RRset | None]
 
 rng = random.Random(1)
 

@@ -1,7 +1,5 @@
 """Tests that very large referrals and CNAME answers use bounded time and memory."""
 
-from __future__ import annotations
-
 import threading
 from functools import partial
 from itertools import product

@@ -1,7 +1,5 @@
 """Property tests for lookups and incremental updates of the Python zone index."""
 
-from __future__ import annotations
-
 import itertools
 
 import dns.message

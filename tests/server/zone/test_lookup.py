@@ -1,7 +1,5 @@
 """Tests that run the lookup case files over UDP and TCP."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.server.client import DnsClient, Expectation

@@ -1,7 +1,5 @@
 """CNAME chains across the zones of one server, on both data planes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that CNAME chains stop at the boundary of a nested zone on the same server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

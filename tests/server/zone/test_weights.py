@@ -1,7 +1,5 @@
 """Weighted answers in each engine, from snapshots that the manager's signer produces."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Versions of a zone for tests that need no snapshot."""
 
-from __future__ import annotations
-
 from server.zone.index import ZoneChanges
 from server.zone.version import Zone
 

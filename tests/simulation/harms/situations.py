@@ -1,7 +1,5 @@
 """The harms. Each function prepares a zone, lets a writer try the harm, and returns whether the harm has happened."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

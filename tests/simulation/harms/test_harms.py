@@ -1,7 +1,5 @@
 """Each cell of the table in safeguards.md is what its writer meets."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

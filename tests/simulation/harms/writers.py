@@ -1,7 +1,5 @@
 """The ways in which a change reaches a cluster. Each writer keeps the reply to its last write."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads what the name servers and providers have, and compares it with the model."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from functools import lru_cache
 from typing import Final

@@ -1,14 +1,12 @@
 """The records of a zone, and the replies that follow from them. Names are relative, and the apex is `@`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
 APEX: Final = "@"
 
-Key = tuple[str, str]
+type Key = tuple[str, str]
 """A name and a type."""
 
 
@@ -23,7 +21,7 @@ class RRset:
         return f"{self.ttl_s} {sorted(self.values)}"
 
 
-Content = dict[Key, RRset]
+type Content = dict[Key, RRset]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """Sets up the installation of a seed, and takes its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """The promises about the holder of a hostname (ADR 0027), which must hold after every batch at a provider."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.simulator.cluster import Cluster

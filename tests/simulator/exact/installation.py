@@ -1,7 +1,5 @@
 """Draws the zones of a run, and the few names that its steps compete for."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Final
 

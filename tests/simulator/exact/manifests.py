@@ -1,7 +1,5 @@
 """Builds the objects that declare the state of the model."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS

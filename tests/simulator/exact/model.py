@@ -1,7 +1,5 @@
 """What users have declared, and the exact content of each zone. It follows the guides, and imports nothing of the product."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network

@@ -1,7 +1,5 @@
 """The parent of a signed zone, its registrar, and the resolvers that validate it. None of them is in a hurry."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

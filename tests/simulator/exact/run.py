@@ -1,7 +1,5 @@
 """The state of one run. A step declares something, updates the model, and calls `check`."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -313,7 +311,7 @@ class Step:
 
 
 STEPS: Final[dict[str, Step]] = {}
-StepFunction = Callable[[Run, Dice], None]
+type StepFunction = Callable[[Run, Dice], None]
 
 
 def step(

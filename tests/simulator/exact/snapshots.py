@@ -3,8 +3,6 @@
 It shares no code with the product, and so sees what anyone who queries the zone can see.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

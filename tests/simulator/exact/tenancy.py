@@ -1,7 +1,5 @@
 """Decides which RecordSets of a zone are published, as docs/concepts/multi-tenancy.md describes it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -18,7 +16,7 @@ HOST_TYPES: Final = ("A", "AAAA", "CNAME")
 AUTOMATIC_TTL: Final = 1
 """The TTL that Cloudflare lists for a proxied record."""
 
-Verdict = bool | None
+type Verdict = bool | None
 """Whether a RecordSet must be published. None means that the documentation allows both."""
 
 

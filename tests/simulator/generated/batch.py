@@ -1,7 +1,5 @@
 """Runs many seeds, each in a process of its own, and prints what they found and what they did not reach."""
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import sys

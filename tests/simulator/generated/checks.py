@@ -1,7 +1,5 @@
 """Compares DNS with the model whenever a name server or a provider changes what it answers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from typing import Final

@@ -4,8 +4,6 @@ A competitor asks for the live hostnames. At a cloud provider, it also asks for 
 owner.
 """
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Final
 

@@ -1,7 +1,5 @@
 """What generated runs have to reach: every command that changes DNS, every pair of features, and some situations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import StrEnum
 from itertools import combinations
@@ -13,7 +11,7 @@ from tests.simulator.backends import BACKENDS
 from tests.simulator.generated.model import Model
 from tests.simulator.site import HOSTED
 
-Pair = tuple[str, str]
+type Pair = tuple[str, str]
 
 
 class Situation(StrEnum):

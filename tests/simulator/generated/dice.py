@@ -1,7 +1,5 @@
 """Random choices that do not depend on each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from random import Random

@@ -1,7 +1,5 @@
 """The result of a check that has failed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.simulator.generated.model import Record, Zone

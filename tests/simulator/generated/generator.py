@@ -1,7 +1,5 @@
 """Runs the steps of a seed, and reduces a run to the steps that matter."""
 
-from __future__ import annotations
-
 import hashlib
 import traceback
 from collections import Counter

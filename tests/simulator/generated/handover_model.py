@@ -4,8 +4,6 @@ The rules are those of "Selectors" and "Routes beside other sources" in docs/ref
 nothing of the product.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

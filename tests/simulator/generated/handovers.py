@@ -4,8 +4,6 @@ Each step takes a new hostname through a whole move. After each change, the answ
 must be those of `handover_model`.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Draws the zones and records of a run, and builds their manifests."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Final
 

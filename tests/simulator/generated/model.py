@@ -4,8 +4,6 @@ Changes take time, so the model does not predict one answer. It knows the answer
 that must be given in the end. Every change has a value of its own, which shows where a wrong answer came from.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_address
@@ -14,7 +12,7 @@ from typing import Final
 
 from tests.simulator.generated.reachability import CLOUDS, INTERNET, PRIVATE_NETWORK, PROMISE, find_reachability
 
-Answer = frozenset[str]
+type Answer = frozenset[str]
 ABSENT: Final[Answer] = frozenset()
 DELEGATED: Final[Answer] = frozenset({"delegated"})
 """The answer to a question of type NS, whichever name servers the delegation has."""

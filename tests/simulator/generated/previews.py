@@ -1,7 +1,5 @@
 """Compares the preview of a generated command with the change in what all zones publish."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Checks that a domain at a cloud gets no private address of a source, and nothing of a private child Zone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Whether a zone is public or private. Like the model, this follows the documentation and imports nothing of the product."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

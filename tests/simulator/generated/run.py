@@ -1,7 +1,5 @@
 """The state of one generated run, and what its steps have in common: commands, faults and waiting."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress

@@ -1,7 +1,5 @@
 """A step that upgrades a release with edited `zones` values, and then rolls it back. Helm renders the real chart."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Random edits of the chart's `zones`. Their fields and types come from the values schema."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Each hostname has its own reconcile, but an EndpointRecordSet can list hundreds.
 stores a report for each hostname here, and this controller joins the reports into one status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final

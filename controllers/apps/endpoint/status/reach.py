@@ -5,8 +5,6 @@ example.com at another provider has no NS records for `eu`. Resolvers do not fin
 NotDelegated. Only parents that are Zones of this installation are checked, and not, for example, a registrar.
 """
 
-from __future__ import annotations
-
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_provider_conflict
 from controllers.api.delegation import is_denied_by_copy, is_signed
 from controllers.api.traits import traits_of

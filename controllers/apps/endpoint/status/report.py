@@ -3,8 +3,6 @@
 `report_hostname` describes the decision about one hostname to one source. `build_status` joins those reports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ so the records stay published. It also holds the Zone, whose status then shows t
 `zoneunit.guard` and `zoneunit.protection` count the changes, and `zoneunit.held` describes how they are stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial

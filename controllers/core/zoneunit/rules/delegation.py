@@ -5,8 +5,6 @@ reports on the child Zone that the name would be lost. When a delegated shop.exa
 `hold_delegated_zone` keeps the zone at its provider until the delegation has been removed and has expired.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

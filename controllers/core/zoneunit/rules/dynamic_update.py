@@ -5,8 +5,6 @@ the other. Until it has finished, an annotation on one RecordSet stores how to u
 RecordSets while that annotation exists, so the provider never gets half of the update.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -4,8 +4,6 @@ Suppose that the Zone's owner evicts the `login` of `shop`. This rule requests t
 `shop` has not deleted its RecordSet. The rule runs last and edits the finished specs, so no hold can delay an eviction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from controllers.api.zone import Zone

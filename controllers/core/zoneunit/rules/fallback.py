@@ -6,8 +6,6 @@ is deleted. But that item is also deleted when the Ingress changes to a CNAME, o
 go on waiting, because its address would replace the new answer of the Ingress.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection
 from typing import Final

@@ -7,8 +7,6 @@ Zone's status, where a user can confirm the deletion. A new view or child Zone c
 See docs/adr/0031-frozen-names.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

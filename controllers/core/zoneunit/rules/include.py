@@ -6,8 +6,6 @@ until the copy exists, so that the provider can swap the two in one step. This a
 `zoneUnit.atomicReplacement`. See docs/adr/0017-views.md.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final

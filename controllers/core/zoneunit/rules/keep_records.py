@@ -5,8 +5,6 @@ first sets `keepRecords` in the ZoneUnit, and deletes the ZoneUnits only in a la
 the records in place, whatever its deletion policy says.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from controllers.api.condition import Reason, condition_false

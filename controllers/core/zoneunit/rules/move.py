@@ -5,8 +5,6 @@ Cloudflare has deleted the records, Route 53 may still publish its copy. The Rec
 copy is gone too. See docs/adr/0023-zone-moves.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

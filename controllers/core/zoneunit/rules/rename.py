@@ -9,8 +9,6 @@ This applies only if the Provider sets `zoneUnit.zoneReplacement`.
 With any provider, a parent zone replaces its terminating child in the same way, for the names that both zones have.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from controllers.api.condition import ConditionType, Reason, condition_unknown, find_condition

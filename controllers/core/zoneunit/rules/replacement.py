@@ -9,8 +9,6 @@ ZoneUnit; see `controllers.api.replacement`. Otherwise, the old items must be de
 and only the deletions of generated RecordSets are held for a replacement that conflicts.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple

@@ -5,8 +5,6 @@ secondary zone gets its records by zone transfer. If the ZoneClass stops allowin
 transfers would go on. So this rule sets `frozen` in the ZoneUnit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from controllers.api.condition import ConditionStatus

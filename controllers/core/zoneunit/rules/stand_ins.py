@@ -3,8 +3,6 @@
 `controllers/derived/clearance.py` describes the order of the writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Set
 from typing import Final
 

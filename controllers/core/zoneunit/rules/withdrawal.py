@@ -1,7 +1,5 @@
 """The rule that copies a zone's RecordWithdrawals into its ZoneUnit, so that the provider can verify them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from controllers.core.withdrawal.inventory import compose_withdrawals, with_withdrawals

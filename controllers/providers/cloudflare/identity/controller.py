@@ -4,8 +4,6 @@ A Ready identity stays Ready during a Cloudflare outage. Each identity polls its
 every tenant's data into the manager, and a watch for each one would let a tenant use up its connections.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final

@@ -1,7 +1,5 @@
 """The CloudflareIdentity resource, which references an API token in a Secret."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 
@@ -98,7 +96,7 @@ class CloudflareIdentityStatus(IdentityStatus):
     access_token: Annotated[TokenStatus | None, Field(description="Token metadata reported by Cloudflare.")] = None
 
 
-CloudflareIdentity = ApiObject[IdentitySpec, CloudflareIdentityStatus]
+type CloudflareIdentity = ApiObject[IdentitySpec, CloudflareIdentityStatus]
 parse_identity = make_parser(IdentitySpec, CloudflareIdentityStatus)
 
 IDENTITY_KIND: Final = KindDefinition(

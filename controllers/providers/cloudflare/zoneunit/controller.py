@@ -1,7 +1,5 @@
 """The Cloudflare provider's ZoneUnit controller. It sends the finalizer and status patches that the lifecycle computes."""
 
-from __future__ import annotations
-
 from controllers.providers.cloudflare.identity.resource import CloudflareIdentity
 from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.shared.context import ControllerContext

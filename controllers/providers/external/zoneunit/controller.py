@@ -3,8 +3,6 @@
 It never writes DNS, so a terminating ZoneUnit is finalized immediately.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -65,8 +63,8 @@ CLASS_NOT_ACCEPTED: Final = condition_unknown(
 )
 MAX_REPORTED_SERVERS: Final = 64
 
-Results = list[list[ItemResult]]
-Items = Sequence[Sequence[BasicItem]]
+type Results = list[list[ItemResult]]
+type Items = Sequence[Sequence[BasicItem]]
 
 
 @dataclass(frozen=True, slots=True)

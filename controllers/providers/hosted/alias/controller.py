@@ -3,8 +3,6 @@
 An unresolved alias has no snapshot entry, so it keeps its published addresses. This also holds after a restart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from functools import partial

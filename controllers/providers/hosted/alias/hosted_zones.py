@@ -3,8 +3,6 @@
 Resolvers do not see a private zone, and they return the previous provider's records until a domain has been moved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Resolution of an alias target through recursive resolvers, and the checks that keep internal addresses private."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -34,7 +32,7 @@ class Lookup:
     ttl_s: int = field(default=0, compare=False)
 
 
-Lookups = Mapping[RecordType, Lookup]
+type Lookups = Mapping[RecordType, Lookup]
 
 
 def failure(error: str) -> Lookups:

@@ -1,7 +1,5 @@
 """Background resolution of the alias targets outside the hosted zones, with a separate budget for each namespace."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Callable, Collection

@@ -1,7 +1,5 @@
 """The key files of BIND, which Knot DNS, PowerDNS and ldns can also read and write."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode, b64encode
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ A clock that goes back by 20 days has either become wrong or been corrected, and
 a jump, signatures are made valid by both the old and the new time, and waiting periods start again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, replace

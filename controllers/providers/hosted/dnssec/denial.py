@@ -1,7 +1,5 @@
 """Chains that prove which names and types do not exist: NSEC (RFC 4034 section 4) and NSEC3 (RFC 5155, RFC 9276)."""
 
-from __future__ import annotations
-
 import hashlib
 from abc import ABC, abstractmethod
 from base64 import b32hexdecode, b32hexencode
@@ -9,7 +7,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from dns.rdatatype import RdataType
 from dns.rdtypes.util import Bitmap
@@ -117,9 +115,11 @@ class NsecChain(DenialChain):
 
     rdtype = NSEC
 
+    @override
     def _required_names(self, name: str) -> list[str]:
         return [name]
 
+    @override
     def _sort_key(self, name: str) -> str:
         # Labels are compared from the right, and a shorter one sorts first (RFC 4034 section 6.1).
         if name == APEX:
@@ -127,9 +127,11 @@ class NsecChain(DenialChain):
         # Escapes do not sort like the octets that they stand for, but hexadecimal digits do.
         return "\0".join([label_octets(label).hex() for label in reversed(name.split("."))])
 
+    @override
     def _owner(self, link: Link) -> str:
         return link.name
 
+    @override
     def _rdata(self, types: frozenset[int], successor: Link) -> bytes:
         return self._wire_name(successor.name) + _type_bitmap(types | {RRSIG, NSEC})
 
@@ -139,16 +141,20 @@ class Nsec3Chain(DenialChain):
 
     rdtype = NSEC3
 
+    @override
     def _required_names(self, name: str) -> list[str]:
         return [name, *ancestors(name)]  # Empty non-terminals have records too (RFC 5155 section 7.1).
 
+    @override
     def _sort_key(self, name: str) -> str:
         digest = hashlib.sha1(self._wire_name(name), usedforsecurity=False).digest()
         return b32hexencode(digest).decode().lower()
 
+    @override
     def _owner(self, link: Link) -> str:
         return link.sort_key
 
+    @override
     def _rdata(self, types: frozenset[int], successor: Link) -> bytes:
         # Nothing is signed at an empty non-terminal, or at a delegation without a DS record.
         if types - {NS}:

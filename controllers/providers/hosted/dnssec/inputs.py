@@ -1,7 +1,5 @@
 """What key management needs to know about a zone, taken from the inputs of the zone's reconcile."""
 
-from __future__ import annotations
-
 import struct
 from base64 import b64decode
 from collections.abc import Collection, Mapping, Sequence

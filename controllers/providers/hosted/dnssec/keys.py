@@ -1,7 +1,5 @@
 """A zone's keys and their states. The field names of `KeyRing` and its members are persisted as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from enum import StrEnum

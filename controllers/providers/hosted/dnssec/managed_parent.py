@@ -1,7 +1,5 @@
 """The parent of a signed zone, if dns-api also manages it. The core controller writes the DS records there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@ While a zone has two places, no key is added and no waiting period runs. The sta
 active place, which it copies if that is hosted too.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import asynccontextmanager, suppress

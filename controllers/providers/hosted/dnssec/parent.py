@@ -1,7 +1,5 @@
 """Background polling of the DS records in each signed zone's parent."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace

@@ -11,8 +11,6 @@ safely add its DS record, and Active while all of the parent's servers have that
 A Retired key has a successor, and stays until no cached record can refer to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from enum import Enum

@@ -1,7 +1,5 @@
 """Single signatures in wire format (RFC 4034 section 3)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -28,7 +26,7 @@ _LOWERCASED_TYPES: Final = frozenset(
 """Types whose embedded names are signed in lowercase (RFC 4034 section 6.2)."""
 _FIXED_FIELDS: Final = struct.Struct("!HBBIIIH")
 
-Rdatas = tuple[bytes, ...]
+type Rdatas = tuple[bytes, ...]
 
 
 class Records(NamedTuple):

@@ -1,7 +1,5 @@
 """The Secret that stores a zone's key ring and private keys. Operators make requests through its annotations."""
 
-from __future__ import annotations
-
 import hashlib
 from base64 import b64decode, b64encode
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Incremental zone signing (RFC 4035 section 2). Names in this module are relative to the zone."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from collections import Counter, defaultdict
@@ -138,7 +136,7 @@ def _first_expiration_s(signatures: Rdatas) -> int:
     return min(SignatureFields.parse(each).expiration_s for each in signatures)
 
 
-_PreviousZone = Mapping[tuple[WireName, int], Records]
+type _PreviousZone = Mapping[tuple[WireName, int], Records]
 """The RRsets of an earlier signed form of the zone, by owner and type."""
 
 

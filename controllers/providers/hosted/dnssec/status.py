@@ -1,7 +1,5 @@
 """The DNSSEC status of a Zone."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The DNSSEC state of one zone that is kept between reconciles."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Final
 

@@ -3,8 +3,6 @@
 Records are stored as base64 RDATA, so that every type and every signature is served exactly as it was received.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass, field

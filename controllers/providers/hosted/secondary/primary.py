@@ -1,7 +1,5 @@
 """The transfer of a zone from one primary into a copy, within the memory that the manager sets aside for transfers."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass

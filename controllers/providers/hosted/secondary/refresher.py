@@ -1,7 +1,5 @@
 """The refresh and retry timers of secondary zones (RFC 1034 section 4.3.5)."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field

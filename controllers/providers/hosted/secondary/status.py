@@ -1,7 +1,5 @@
 """The transfer state that a secondary Zone reports."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """What a secondary zone publishes and reports, and when it becomes a primary zone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Background checks of each hosted zone on each name server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -24,7 +22,7 @@ MAX_ZONES_PER_S: Final = 2
 RECHECK_DIVISOR: Final = 6
 """A zone with a problem is checked this many times as often."""
 
-Expectations = Mapping[Server, ExpectedZone]
+type Expectations = Mapping[Server, ExpectedZone]
 
 
 def build_expectations(manifest: ManifestObject | None, servers: Iterable[Server], ds: frozenset[str]) -> Expectations:

@@ -1,7 +1,5 @@
 """Validation of one name server's answers for the apex of a zone (RFC 4035 section 5)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Any, Final

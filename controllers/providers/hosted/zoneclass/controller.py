@@ -1,7 +1,5 @@
 """The hosted provider's ZoneClass controller, which maintains the Accepted condition."""
 
-from __future__ import annotations
-
 from controllers.providers.hosted.parameters import evaluate_parameters
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper

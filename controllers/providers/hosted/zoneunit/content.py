@@ -8,8 +8,6 @@ first is the *winner*. An *owner name* is the DNS name of a record. An *alias* i
 resolves from a target name. A CNAME or DNAME is instead said to *redirect* a name.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The hosted provider's ZoneUnit controller, which publishes snapshots and reports their rollout."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Zones whose records do not come from RecordSets: secondary zones and catalog zones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

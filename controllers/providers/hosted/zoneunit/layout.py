@@ -4,8 +4,6 @@ A hash of the owner name selects a *bucket*, which is normally one page. A tenan
 a bucket that outgrows MAX_PAGE_BYTES is stored as several pages. Name servers accept any division into pages.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

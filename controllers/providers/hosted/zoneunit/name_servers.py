@@ -1,7 +1,5 @@
 """The rule that no record redirects the name of a name server. `dns-api plan` applies it too."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey

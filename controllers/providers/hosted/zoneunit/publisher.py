@@ -3,8 +3,6 @@
 Pages are written first, and writing the manifest commits the snapshot. Name servers therefore never see half of a change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The choice of SOA serials. They wrap around, so they are compared as RFC 1982 specifies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import Final

@@ -1,7 +1,5 @@
 """The entries of a zone's snapshot, their conversion from ZoneUnit items, and the history of published snapshots."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -63,7 +61,7 @@ class DesiredRecordSet:
     """The Programmed condition of an alias whose addresses are unknown."""
 
 
-DesiredRecordSets = tuple[DesiredRecordSet, ...]
+type DesiredRecordSets = tuple[DesiredRecordSet, ...]
 
 
 class NameCache:
@@ -145,7 +143,7 @@ def _with_weights(record: HostedRecordSet, source: UnitRecordSet) -> HostedRecor
     return record.model_copy(update={**body, "variants": variants if len(variants) > 1 else None})
 
 
-SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
+type SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
 
 
 class DerivedEntries(OverlayDict[RecordKey, SnapshotEntry]):

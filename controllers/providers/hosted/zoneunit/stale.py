@@ -1,7 +1,5 @@
 """Detection of name servers that have stopped loading a zone's snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

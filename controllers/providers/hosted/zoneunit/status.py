@@ -4,8 +4,6 @@ A record is Programmed when all live name servers, and at least `minReadyServers
 lack it, that is reported as Unknown, so that a dynamic update need not wait for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache

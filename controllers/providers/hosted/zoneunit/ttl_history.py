@@ -1,7 +1,5 @@
 """The TTL history of a hosted zone. It is an annotation of the manifest, so it is committed with each snapshot."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The inputs of a hosted zone's reconcile, and the decision whether to publish the zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -101,8 +99,8 @@ class PageObject:
     digest: str
 
 
-HostedObject = ManifestObject | PageObject
-ServiceMembers = tuple[tuple[Server, ...], tuple[str, ...]]
+type HostedObject = ManifestObject | PageObject
+type ServiceMembers = tuple[tuple[Server, ...], tuple[str, ...]]
 
 
 def parse_hosted_object(obj: Mapping[str, Any]) -> HostedObject:

@@ -4,8 +4,6 @@ Both the published snapshot and each live server's answer are checked. A server 
 confirm a withdrawal.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -39,7 +37,7 @@ from lib.zonemodel.records import RecordType
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "nonexistent-wildcard-probe"
 
-UnservedValues = Mapping[tuple[str, RecordType], Sequence[str]]
+type UnservedValues = Mapping[tuple[str, RecordType], Sequence[str]]
 """Unhealthy and backup values, by name and type. They return without an edit, so they do not count as withdrawn."""
 
 

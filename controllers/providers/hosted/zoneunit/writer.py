@@ -1,7 +1,5 @@
 """API operations on HostedZone objects. Updates carry preconditions, so a concurrent change raises Conflict."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Ready means that the key was loaded. A server grants access per zone, so each Zo
 Each identity polls its Secret, because a watch would load every tenant's Secrets into the manager.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 from dataclasses import dataclass

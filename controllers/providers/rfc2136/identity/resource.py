@@ -1,7 +1,5 @@
 """The RFC2136Identity resource, which names a primary server and its TSIG key, and its validation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final
@@ -81,7 +79,7 @@ class IdentitySpec(Model):
     ] = None
 
 
-Rfc2136Identity = ApiObject[IdentitySpec, IdentityStatus]
+type Rfc2136Identity = ApiObject[IdentitySpec, IdentityStatus]
 parse_identity = make_parser(IdentitySpec, IdentityStatus)
 
 IDENTITY_KIND: Final = KindDefinition(

@@ -1,7 +1,5 @@
 """The RFC 2136 provider's ZoneClass controller, which maintains the Accepted condition."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from controllers.providers.rfc2136.identity.resource import Rfc2136Identity

@@ -1,7 +1,5 @@
 """The RFC 2136 provider's ZoneUnit controller. It sends the finalizer and status patches that the lifecycle computes."""
 
-from __future__ import annotations
-
 from controllers.providers.rfc2136.identity.controller import KeyRing
 from controllers.providers.rfc2136.identity.resource import Rfc2136Identity
 from controllers.providers.shared.context import ControllerContext

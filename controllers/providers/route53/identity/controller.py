@@ -1,7 +1,5 @@
 """The Route53Identity controller, which validates identities and checks their credentials with STS."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import Executor
 from dataclasses import dataclass

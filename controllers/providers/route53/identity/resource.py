@@ -1,7 +1,5 @@
 """The Route53Identity resource, which names an AWS account and the roles used to access it."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 
@@ -114,7 +112,7 @@ class Route53IdentityStatus(IdentityStatus):
     ] = None
 
 
-Route53Identity = ApiObject[IdentitySpec, Route53IdentityStatus]
+type Route53Identity = ApiObject[IdentitySpec, Route53IdentityStatus]
 parse_identity = make_parser(IdentitySpec, Route53IdentityStatus)
 
 IDENTITY_KIND: Final = KindDefinition(

@@ -1,7 +1,5 @@
 """The Route 53 provider's ZoneClass controller, which maintains the Accepted condition."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from controllers.providers.route53.identity.resource import Route53Identity

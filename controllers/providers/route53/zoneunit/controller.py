@@ -1,7 +1,5 @@
 """The Route 53 provider's ZoneUnit controller. It sends the finalizer and status patches that the lifecycle computes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from controllers.providers.route53.identity.resource import Route53Identity

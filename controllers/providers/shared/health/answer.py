@@ -1,7 +1,5 @@
 """Turn the results of a RecordSet's health checks into the item to publish and the Healthy condition."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ manager can reach. A result is therefore one of a few fixed texts, and contains 
 status code. The HTTP client reads only up to the status line, so it cannot follow a redirect or buffer a body.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import re
@@ -105,7 +103,7 @@ class Target:
         return cls(value, is_name, check.protocol, port, check.path or "/", host, timeout_s, statuses)
 
 
-Resolve = Callable[[str], Awaitable[HostAddresses]]
+type Resolve = Callable[[str], Awaitable[HostAddresses]]
 """Returns the addresses of a name."""
 
 

@@ -1,7 +1,5 @@
 """The parts of a Provider manifest that describe `options.routing`."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from controllers.api.provider import PayloadSchema, RecordSetContract, ValidationRule

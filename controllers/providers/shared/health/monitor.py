@@ -5,8 +5,6 @@ monitor sends one request every 10 seconds. Each RecordSet has a `Subscription` 
 own interval, and changes state when the RecordSet's own threshold is reached.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable

@@ -5,14 +5,12 @@ until the operator lists networks. Even `0.0.0.0/0` does not allow a sensitive a
 service at 169.254.169.254. The operator must list `169.254.0.0/16`, or a part of it, for that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import Final
 
-Network = IPv4Network | IPv6Network
+type Network = IPv4Network | IPv6Network
 
 PUBLIC: Final = "public"
 """The word that an operator lists among the allowed networks to allow every globally reachable address."""

@@ -9,8 +9,6 @@ its checks, the backup is served. If both time out, the manager's network may be
 values that fail or recover together never displace each other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -5,8 +5,6 @@ publish. `ZoneHealth` subscribes to the monitor for every checked value. When a 
 their reported health, `ZoneHealth` has the zone reconciled again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

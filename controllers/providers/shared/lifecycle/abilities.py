@@ -3,8 +3,6 @@
 A codec or backend declares its features in its `abilities` attribute. Each feature can be declared independently.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime

@@ -13,8 +13,6 @@ The saved settings and credentials are used only to delete. Nothing is created o
 accepted again.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final

@@ -6,8 +6,6 @@ zone are sent. The change is retried early if `shop` edits the RecordSet, or if 
 change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

@@ -11,8 +11,6 @@ deletions of existing records are sent first, and have a separate limit. So reje
 them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
@@ -86,7 +84,7 @@ class Group:
         return self.is_live and not self.has_failed
 
 
-Batch = tuple[Group, ...]
+type Batch = tuple[Group, ...]
 
 
 def select_batches(

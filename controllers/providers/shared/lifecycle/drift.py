@@ -5,8 +5,6 @@ for workers and for the account's rate limit. So each check reserves a *turn*, w
 checks of the account.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

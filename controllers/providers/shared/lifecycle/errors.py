@@ -1,7 +1,5 @@
 """The errors that a backend raises. A provider's own errors derive from `ProviderError`."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -4,8 +4,6 @@ Providers do not read Zones and RecordSets. So a provider refers to such an obje
 the object's UID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

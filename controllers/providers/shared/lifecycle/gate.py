@@ -8,8 +8,6 @@ A grant that lists `www` lets `blog` add types such as TXT, or further members o
 beside the hand-made A record, `blog` also needs `spec.adoption`. `holders.py` decides which records are someone else's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final

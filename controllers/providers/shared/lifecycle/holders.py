@@ -20,8 +20,6 @@ The table leaves out the exceptions for the Zone's own namespace, for routing po
 `Holders._takes` and `Holders._takes_over`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ Fields of type `Any` contain objects of a provider-specific type. The lifecycle 
 only compares the objects, and passes them back to the provider.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from copy import copy

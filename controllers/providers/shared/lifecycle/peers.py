@@ -3,8 +3,6 @@
 Callers can use the helpers with any codec. If a codec lacks `RoutingPeers`, no record counts as part of a policy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 

@@ -13,8 +13,6 @@ A *replacement* is a deletion and a creation at one name that must be sent toget
 `www A`. The terminating items are its old side, and the other items are its new side.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -84,7 +82,7 @@ DISABLED_BUT_REQUIRED: Final = condition_false(
     "address. Enable the RecordSet, or remove the name server from the zone's NS records.",
 )
 
-States = Mapping[ObjectKey, RecordSetState]
+type States = Mapping[ObjectKey, RecordSetState]
 
 
 @dataclass(frozen=True, slots=True)

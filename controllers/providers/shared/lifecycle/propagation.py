@@ -1,7 +1,5 @@
 """Polling of the record changes that have not reached all of the service's name servers. See ADR 0032."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from controllers.providers.shared.lifecycle.abilities import Propagation

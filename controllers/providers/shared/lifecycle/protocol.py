@@ -3,8 +3,6 @@
 Everything optional is in `abilities.py`. See docs/development/writing-a-provider.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
@@ -123,7 +121,7 @@ class Parameters(Protocol):
     def import_registries(self) -> Sequence[ImportRegistry]: ...
 
 
-Identity = ApiObject[Any, Any]
+type Identity = ApiObject[Any, Any]
 
 
 @dataclass(frozen=True, slots=True)

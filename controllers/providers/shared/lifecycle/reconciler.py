@@ -1,7 +1,5 @@
 """The entry point of the lifecycle. It decides whether a zone needs any requests, and when to requeue."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial

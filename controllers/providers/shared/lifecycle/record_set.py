@@ -8,8 +8,6 @@ propagated. Meanwhile, the changes of other RecordSets are still sent. See ADR 0
 `rules.py` lists the rules that rewrite the plans, in order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final

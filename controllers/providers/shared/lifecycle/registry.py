@@ -8,8 +8,6 @@ A *legacy* entry has no record type in its name, such as an entry at `www` itsel
 policy has the same set identifier as that member.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set

@@ -5,8 +5,6 @@ cluster would create the record but never update it, because the entry names a d
 rolled back to external-dns, it would delete the other cluster's record. See ADR 0029.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -8,8 +8,6 @@ can wait in the same list.
 Registry entries that appear after the import are ignored, because anyone who can write a TXT record can forge an entry.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections import defaultdict

@@ -1,12 +1,10 @@
 """A complete `Codec` for services whose unit of change is a whole record set of standard DNS data."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, Final
+from typing import Any, Final, override
 
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import parse_adoption
@@ -146,12 +144,14 @@ def applied_receipt(changes: Sequence[Change]) -> Receipt:
 
 
 class _RRsetAlterations(Alterations):
+    @override
     def is_part_of(self, record: RRset, fingerprint: str) -> bool:
         if record.unmanageable or not record.values:
             return False
         whole, *value_digests = fingerprint.split(" ")
         return whole == record.fingerprint or set(record.value_digests) <= set(value_digests)
 
+    @override
     def with_listed_ttl(self, item: Item, records: Sequence[RRset]) -> Item | None:
         if len(records) != 1 or records[0].unmanageable or _is_in_sync(item, records[0]):
             return None
@@ -164,6 +164,7 @@ class RRsetCodec(Codec):
 
     abilities = CodecAbilities(alterations=_RRsetAlterations(), unmanageable=lambda record: record.unmanageable)
 
+    @override
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
         name = owner_fqdn(OwnerName(source.name), domain)
         try:
@@ -182,6 +183,7 @@ class RRsetCodec(Codec):
         """
         return ()
 
+    @override
     def diff(self, item: Item, records: Sequence[RRset]) -> Change | None:
         desired: RRset = item.desired
         if not records:
@@ -192,25 +194,31 @@ class RRsetCodec(Codec):
             return None
         return Change(item, Edit(desired.name, desired.type, existing, desired), existing.size + desired.size)
 
+    @override
     def delete(self, item: Item, records: Sequence[RRset]) -> Change:
         (existing,) = records
         edit = Edit(existing.name, existing.type, existing, None)
         return Change(item, edit, existing.size, deleted_ids=(existing.id,))
 
+    @override
     def fingerprints(self, record: RRset) -> Sequence[str]:
         return () if record.unmanageable else (record.fingerprint,)
 
+    @override
     def cname_target(self, record: RRset) -> str | None:
         if record.type is not RecordType.CNAME or not record.rdatas:
             return None
         return str(record.type.model.from_rdata(record.values[0]))
 
+    @override
     def txt_values(self, record: RRset) -> Iterable[bytes]:
         return record.values
 
+    @override
     def members(self, record: RRset, candidates: Iterable[Member]) -> Members:
         return {_to_member(record.type, rdata) for rdata in record.rdatas}
 
+    @override
     def keeps_targets(self, item: Item, records: Sequence[RRset]) -> bool:
         return set(records[0].values) <= set(item.desired.values)
 

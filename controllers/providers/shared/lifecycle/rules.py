@@ -15,8 +15,6 @@ the first rule that blocks it. Suppose that `blog` asks for `www CNAME` while `w
 types.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final

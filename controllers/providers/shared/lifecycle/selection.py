@@ -5,8 +5,6 @@ only `www`. The whole zone is listed for a drift check, if that takes fewer requ
 other name. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field

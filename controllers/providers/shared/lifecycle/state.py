@@ -5,13 +5,11 @@ creation, and the response can be lost. So the lifecycle first saves an intent, 
 create, and later treats a matching zone or record as its own.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import StrEnum
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, override
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -152,15 +150,19 @@ class DefaultFormat(StateFormat):
     The JSON keys are the field names of `ZoneState` and `RecordSetState`.
     """
 
+    @override
     def load_zone(self, stored: StoredZone) -> ZoneState:
         return _load(_ZONE_STATE, stored.unit_state, ZoneState())
 
+    @override
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
         return StoredZone(public_data, unit_state=_dump(_ZONE_STATE, state))
 
+    @override
     def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
         return _load(_RECORD_SET_STATE, stored.state, NO_RECORDS)
 
+    @override
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         return Stored(state=_dump(_RECORD_SET_STATE, state))
 

@@ -6,8 +6,6 @@ saved in the ZoneUnit. Without credentials, nothing is sent. For a terminating Z
 deletion policies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The ZoneUnit status during one reconcile: the state that was loaded from it, and the writes to it."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -42,7 +40,7 @@ from lib.kube.objects import ObjectKey
 from lib.zonemodel.records.rdata import format_rdata
 from ownership.naming import OwnerID
 
-SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]
+type SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]
 """The controller's function that writes to the API server. It raises KubeError."""
 
 UNFINISHED_REASONS: Final = frozenset(
@@ -77,7 +75,7 @@ class Result:
 
 _NOTHING: Final = Stored()
 DELETED: Final = Result(PROGRAMMED, RecordSetState(), deleted=True)
-Results = dict[ObjectKey, Result]
+type Results = dict[ObjectKey, Result]
 
 
 def read_stored_zone(status: ZoneUnitStatus) -> StoredZone:

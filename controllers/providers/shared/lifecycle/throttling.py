@@ -4,8 +4,6 @@ Syncing a zone takes many requests. If each throttled request ended the sync, a 
 finish.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final

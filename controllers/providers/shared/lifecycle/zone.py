@@ -8,8 +8,6 @@ reconcile does not create a second zone.
 Failed requests raise ProviderError, and failed status writes raise KubeError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final

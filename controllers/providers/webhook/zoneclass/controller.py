@@ -1,7 +1,5 @@
 """The webhook provider's ZoneClass controller, which maintains the Accepted condition."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from controllers.providers.shared.context import ControllerContext

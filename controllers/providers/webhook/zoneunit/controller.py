@@ -1,7 +1,5 @@
 """The webhook provider's ZoneUnit controller. It sends the finalizer and status patches that the lifecycle computes."""
 
-from __future__ import annotations
-
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.lifecycle.protocol import ApiProvider

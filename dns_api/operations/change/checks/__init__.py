@@ -9,8 +9,6 @@ manager applies to every writer. Read `evidence.py` first, for what a check can 
 in this package, list the function in `CHECKS`, and give its harm a row in docs/reference/safeguards.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Final
 

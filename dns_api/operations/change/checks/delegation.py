@@ -1,7 +1,5 @@
 """Checks for a new zone that resolvers will not reach."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 from controllers.api.delegation import is_denied_by_copy

@@ -1,7 +1,5 @@
 """Checks for deletions that do not take effect, and for changes that cannot be taken back."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The input of every check: the effects of a change, and the objects around it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass

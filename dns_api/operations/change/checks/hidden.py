@@ -1,7 +1,5 @@
 """Checks for the names that a change takes offline, for example with a delegation or a new child zone."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Checks for the private data that a change makes public."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """Checks for records that will not work as their author means."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Checks for changes to who can edit or copy a zone."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 from dns_api.operations.change.checks.evidence import Evidence

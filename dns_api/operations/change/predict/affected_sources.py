@@ -3,8 +3,6 @@
 A manifest can be a source itself, or can be a Zone, ZoneClass or Namespace that changes what existing sources publish.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ The controllers wait for each other. For example, a child zone is delegated only
 prediction cannot ask a provider, so it assumes that every provider succeeds, and writes the status that would follow.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ Ingress then moves to example.com, a view copies the name from there, and the co
 runs the controllers' planners in rounds, until a round writes nothing.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence

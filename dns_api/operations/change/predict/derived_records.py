@@ -4,8 +4,6 @@ Suppose that the Zone `internal` includes `public`, and a user adds `www` to `pu
 then returns a copy of `www` for `internal`. Automatic PTR records and delegations are planned in the same way.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace

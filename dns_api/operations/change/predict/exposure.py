@@ -5,8 +5,6 @@ includes that zone, if the zone moves to Cloudflare, or if `nas` becomes a name 
 for. All of these show as the same difference between two predicted states, so one check covers them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from itertools import starmap

@@ -1,7 +1,5 @@
 """Predict whether the manager would refuse to move a Zone to another provider."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from dns_api.operations.change.predict.record_edits import with_creation

@@ -4,8 +4,6 @@ Suppose that the ZoneClass of example.com has addresses for ns1.example.com, and
 belongs to the provider, so a dry run of the core controller alone would show the RecordSet as accepted.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, PlanAction, RecordSetDiff, ZoneDiff

@@ -15,8 +15,6 @@ The answer is a `result.Prediction`. `dns-api plan` has manifests instead of a p
 the second step. A prediction is slow, and most edits of records need none, so this module chooses how much to predict.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Predict whether the manager will accept edits of records, and which records follow from them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -5,15 +5,13 @@ its domain. If a reverse Zone generates PTR records for the addresses, it also n
 with other names for the same addresses.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import Final
+from typing import Final, override
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
@@ -44,8 +42,8 @@ from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.zonemodel.name import with_ancestors
 from lib.zonemodel.reverse import reverse_owner
 
-Address = IPv4Address | IPv6Address
-Listed = dict[ResourceRef, list[Manifest]]
+type Address = IPv4Address | IPv6Address
+type Listed = dict[ResourceRef, list[Manifest]]
 _CUT_TYPES: Final = ("NS", "DNAME")
 
 
@@ -185,6 +183,7 @@ class _VisibleReader(Reader):
         self._reader = reader
         self.is_partial = False
 
+    @override
     async def list_objects(
         self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING
     ) -> list[Manifest]:

@@ -3,8 +3,6 @@
 This runs the manager's own planners. Their informer caches are filled once, and do not watch the API server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
@@ -42,7 +40,7 @@ from lib.base.timestamp import format_now
 from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey
 
-Endpoints = Mapping[ObjectKey, EndpointRecordSet]
+type Endpoints = Mapping[ObjectKey, EndpointRecordSet]
 _WRONG_SHAPE: Final = "a list has an item without a value, or a field is missing or has the wrong type"
 
 

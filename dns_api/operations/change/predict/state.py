@@ -1,7 +1,5 @@
 """Parse listed objects into the ClusterState that a prediction works on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -22,7 +20,7 @@ from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.preview.zone_diff import ClusterState
 from lib.kube.objects import Manifest, ObjectKey, ObjectMeta, ResourceRef
 
-Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
+type Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
 
 PARSERS: Final[Mapping[ResourceRef, Callable[[Mapping[str, Any]], Any]]] = {
     NAMESPACES: ObjectMeta.parse,

@@ -1,7 +1,5 @@
 """Predict what a command that writes a Zone or a ZoneClass does to the records of all zones."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

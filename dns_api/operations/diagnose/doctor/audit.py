@@ -1,7 +1,5 @@
 """The checks for records that are valid, but do not work as their authors mean."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """The list of checks, and running one of them."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
@@ -40,7 +38,7 @@ from dns_api.operations.read.reader import Reader
 from lib.kube.client import Client
 from lib.kube.errors import KubeError, ResourceNotServed
 
-Check = Callable[[], AsyncIterator[Finding]]
+type Check = Callable[[], AsyncIterator[Finding]]
 _INSTALLATION_CHECKS: Final = (
     "definitions",
     "providers",

@@ -1,7 +1,5 @@
 """The check for features that are switched off."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The check for requested hostnames that are not live, or that have a private address in a public zone."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Checks for CRDs, Providers, webhooks, certificates and the leader election Lease."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import AsyncIterator, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The check for zones that are still published although their Zone is gone, as after an interrupted undeletion."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import AsyncIterator
 from typing import Final

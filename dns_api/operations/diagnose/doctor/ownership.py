@@ -1,7 +1,5 @@
 """The check of what Zones report about ownership tracking."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 
 from dns_api.operations.diagnose.doctor.report import failed, ok, warning

@@ -1,7 +1,5 @@
 """Checks for private data that anyone can look up."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Collection
 from typing import Final
 

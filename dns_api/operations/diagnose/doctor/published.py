@@ -1,7 +1,5 @@
 """The check that observes every Zone, and summarizes what the rules find."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """RBAC checks for the manager and the name server."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

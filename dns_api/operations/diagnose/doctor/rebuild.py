@@ -1,7 +1,5 @@
 """The check that a cluster which is rebuilt from its manifests can manage its zones at outside providers again."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Mapping
 from typing import Any, Final
 

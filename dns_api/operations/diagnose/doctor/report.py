@@ -1,7 +1,5 @@
 """Building and formatting doctor's findings."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The check of the Services that expose the name servers outside the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The checks for harmful settings. Nobody reads the warnings of a sync, and one-pod installations have no admission."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from datetime import timedelta
 from typing import Final

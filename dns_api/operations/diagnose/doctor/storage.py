@@ -1,7 +1,5 @@
 """The check that the API server can store changes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The check for entries of `spec.takeovers` that have served their purpose."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Checks of what objects and name servers report about themselves. They send no DNS query."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -5,8 +5,6 @@ Trace concludes with the first problem, so causes come before their effects.
 Read `delegation.py` first. Like each module here, it has the rules for one subject.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 

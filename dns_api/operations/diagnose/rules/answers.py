@@ -1,7 +1,5 @@
 """Rules for the records at one name, and for what its servers answer."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 from typing import Final

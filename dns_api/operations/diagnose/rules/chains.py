@@ -1,7 +1,5 @@
 """Rules for where CNAME, alias, MX and SRV records lead, and the advice for repairing them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Rules for what a resolver or forwarder gives its clients."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Rules for the parent's NS and glue records, and the advice for repairing them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import chain

@@ -1,7 +1,5 @@
 """Rules for a zone's signatures and its parent's DS records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Rules for a zone's name servers, and the advice for repairing them."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from dataclasses import replace

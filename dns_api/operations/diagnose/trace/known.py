@@ -1,7 +1,5 @@
 """The Zones and records that a trace has read. Only the servers' answers tell which it will need."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -17,7 +15,7 @@ from dns_api.operations.read.store import Record, is_refused, list_records
 from lib.kube.errors import Forbidden
 from lib.zonemodel.name import is_at_or_below, with_ancestors
 
-RecordReader = Callable[[Sequence[StoredZone]], Awaitable[list[Record]]]
+type RecordReader = Callable[[Sequence[StoredZone]], Awaitable[list[Record]]]
 """Returns the records of Zones in DNS order. The console passes one that reuses the records of its pages."""
 
 

@@ -1,7 +1,5 @@
 """Observing a name and the names that it leads to, in the order in which a resolver meets them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The result of a trace, and its conclusion. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Tracing a name or an address in every view that the user can read."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The part of a trace that shows where the sources of a name are published."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """What the observations of one name in one view add up to. Nothing here does I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """What the migration does with each flag of external-dns 0.24, and with those that earlier releases had."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto

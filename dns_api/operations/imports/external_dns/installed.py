@@ -1,7 +1,5 @@
 """The Zones that the cluster has already, and what the values of a trial would do to them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final

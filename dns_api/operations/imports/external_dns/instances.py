@@ -1,7 +1,5 @@
 """The instances of external-dns in a cluster, and their flags."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -25,8 +23,8 @@ _VERSION: Final = re.compile(r":v?(\d{1,3})\.(\d{1,3})[^/]*$")
 _MAX_VALUE_CHARS: Final = 128 * 1024
 """Linux starts no process with a longer argument or variable. The limit keeps references from growing exponentially."""
 
-FlagValues = dict[str, list[str | None]]
-Variables = dict[str, str | None]
+type FlagValues = dict[str, list[str | None]]
+type Variables = dict[str, str | None]
 """A container's environment. None stands for a value that cannot be read."""
 
 

@@ -1,7 +1,5 @@
 """The result of a trial: what the switch does to each record set."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

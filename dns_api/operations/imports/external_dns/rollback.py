@@ -4,8 +4,6 @@ external-dns changes only records that have an entry, and dns-api writes none. S
 added after the switch would keep its last answer.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """The flags of an instance of external-dns, in the terms of dns-api."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence, Set
 from dataclasses import dataclass

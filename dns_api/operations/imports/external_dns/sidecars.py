@@ -1,7 +1,5 @@
 """The containers that move from the pods of external-dns into those of the manager."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from copy import deepcopy

@@ -4,8 +4,6 @@ The sources are planned twice. With Zones that grant everything, they show what 
 which of those names are granted, and the second run predicts what the manager does with these grants.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence

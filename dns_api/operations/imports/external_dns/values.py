@@ -1,7 +1,5 @@
 """The chart values that replace the instances of external-dns, and the objects that the chart makes of them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -30,7 +28,7 @@ _NAMESPACE_LABEL: Final = "kubernetes.io/metadata.name"
 _INHERITED: Final = ("allowedRecordSets", "sources")
 """The fields that a domain takes from its entry unless it has its own."""
 
-GrantBuilder = Callable[[MigratedZone], list[Manifest]]
+type GrantBuilder = Callable[[MigratedZone], list[Manifest]]
 
 
 def build_grants(zone: MigratedZone) -> list[Manifest]:

@@ -1,7 +1,5 @@
 """What the source objects themselves show about a migration."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass, replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The zones of the instances: which they are, who owns their records, and what the values must say about them."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

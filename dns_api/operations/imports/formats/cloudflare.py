@@ -5,8 +5,6 @@ automatic TTL as 1, which other name servers would read as one second. So our ow
 serves, and adds `cf_ttl=auto` to the comment.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The output of `aws route53 list-resource-record-sets` and `gcloud dns record-sets export`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
@@ -13,7 +11,7 @@ from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats.documents import is_true
 from lib.zonemodel.records.rdata import parse_rdata
 
-Document = Mapping[str, Any]
+type Document = Mapping[str, Any]
 
 _NO_SOA: Final = "a list without the SOA record is not a whole zone"
 

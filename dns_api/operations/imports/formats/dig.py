@@ -1,7 +1,5 @@
 """The saved output of `dig AXFR` or `kdig AXFR`, which is a master file that may have broken off."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ Up to version 4, a record has a `target` and a field for each further part of it
 is omitted. Newer versions also, or only, give the data in zone file syntax.
 """
 
-from __future__ import annotations
-
 import struct
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -23,7 +21,7 @@ from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.rdata import join_fields, parse_rdata
 from lib.zonemodel.records.txt import encode_text
 
-Document = Mapping[str, Any]
+type Document = Mapping[str, Any]
 
 DEFAULT_TTL_S: Final = 300
 _LAYOUTS: Final = {

@@ -1,7 +1,5 @@
 """Loading of the YAML and JSON files that other tools write."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -4,8 +4,6 @@ A reader calls `reserve_files` with all its files before it converts the first, 
 at once.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re
@@ -16,7 +14,7 @@ from enum import Enum, auto
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final, override
 
 import yaml
 
@@ -70,12 +68,14 @@ class InputFiles(ReadBudget):
         self._nodes: dict[tuple[Path, int], list[yaml.Node]] = {}
         self._node_sizes: dict[yaml.Node, tuple[int, int]] = {}
 
+    @override
     def _load(self, path: Path, limit_bytes: int) -> bytes:
         if path == PIPED and self._stream is not None:
             return read_stream(self._stream, STANDARD_INPUT, limit_bytes)
         self.scope.require(path)
         return super()._load(path, limit_bytes)
 
+    @override
     def find_include(self, directory: Path, name: str) -> Path:
         """Return the file that $INCLUDE names in a file of `directory`. Raises OSError.
 

@@ -1,7 +1,5 @@
 """Master files (RFC 1035 section 5), including ALIAS lines and the dialects of dig, Cloudflare and GoDaddy."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Reporting all mistakes in a master file at once, so that nobody has to correct them one run at a time."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 

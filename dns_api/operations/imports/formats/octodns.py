@@ -1,7 +1,5 @@
 """The zone data of octoDNS's YamlProvider. See "Records" in the octoDNS documentation."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

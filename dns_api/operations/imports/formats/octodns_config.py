@@ -3,8 +3,6 @@
 Only sources that read files are supported. Nothing that the file names is run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,7 +22,7 @@ from dns_api.operations.input.values import parse_name
 from lib.base.paths import is_dir, is_file
 from lib.zonemodel.records import MAX_TTL_S
 
-Document = Mapping[str, Any]
+type Document = Mapping[str, Any]
 
 _YAML_CLASSES: Final = ("YamlProvider", "SplitYamlProvider")
 _AUTO_ARPA: Final = "auto-arpa"

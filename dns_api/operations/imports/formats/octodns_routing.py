@@ -1,7 +1,5 @@
 """Conversion of octoDNS's `dynamic` and `geo` records to `options.routing`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
@@ -11,7 +9,7 @@ from lib.zonemodel.name import WireName
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 
-Document = Mapping[str, Any]
+type Document = Mapping[str, Any]
 
 _DEFAULT_CHECK: Final = {"protocol": "HTTPS", "port": 443, "path": "/_dns"}
 """What octoDNS checks if a dynamic record has no `octodns.healthcheck`."""

@@ -4,8 +4,6 @@ A name server refuses such a file. An import keeps the valid records and reports
 could change the meaning of those after it.
 """
 
-from __future__ import annotations
-
 import copy
 import io
 import re
@@ -15,7 +13,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from itertools import accumulate
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 import dns.exception
 import dns.name
@@ -127,10 +125,12 @@ class _RecoveringReader(ZoneReader):
                 unparsed.append(UnparsedRecord(record.owner, SINGLETON_TYPES[record.rdtype], error))
         return sets
 
+    @override
     def _open(self, text: str, name: str, origin: dns.name.Name | None, directory: Path | None) -> None:
         super()._open(text, name, origin, directory)
         self._rejoined: tuple[io.StringIO, list[int]] | None = None
 
+    @override
     def _parse_new_origin(self) -> dns.name.Name:
         """Take `$ORIGIN example.com`, which lacks its dot, for a full name if it cannot be meant as a relative one."""
         name = self._tokens.get_name(None)
@@ -143,9 +143,11 @@ class _RecoveringReader(ZoneReader):
         """Later in a whole file, its name server has appended the domain again. `find_lost_dots` reports those names."""
         return self._owner is None
 
+    @override
     def _begin_entry(self) -> None:
         self._start = copy.copy(self._tokens), self._tokens.file.tell()
 
+    @override
     def _reject_entry(self, error: ZoneFileError) -> None:
         """Report the current entry as unparsed. Raise `error` if later entries could then be misread."""
         # Rewind, because the failed parser may have read past the end of the entry.
@@ -223,6 +225,7 @@ class _RecoveringReader(ZoneReader):
 
 
 class _FragmentReader(_RecoveringReader):
+    @override
     def _may_repair_origin(self) -> bool:
         return True  # No name server has read these lines.
 

@@ -1,7 +1,5 @@
 """The files that an import may read. An imported file can name others, and may come from an untrusted repository."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reading the zones in a file or directory, whose format is recognized from its content."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence

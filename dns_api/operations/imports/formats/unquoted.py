@@ -5,8 +5,6 @@ only separates strings (RFC 1035 section 5.1). The line would be valid, but woul
 policy.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

@@ -4,8 +4,6 @@ A master file has no header, so any text that is neither JSON nor YAML reaches i
 would ask for an origin and then report an unknown record type, or even take `192.0.2.1 ns ns.lan` for an NS record.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from difflib import get_close_matches

@@ -1,8 +1,7 @@
 """Finalization of deleted CustomResourceDefinitions."""
 
-from __future__ import annotations
-
 from functools import partial
+from typing import override
 
 from dns_api.standalone.apiserver.cleanup.workers import MAX_CONCURRENT_DELETES, ContainerFinalizer, delete_record
 from dns_api.standalone.apiserver.context import ApiContext
@@ -24,11 +23,13 @@ class CrdFinalizer(ContainerFinalizer):
     def __init__(self, api: ApiContext) -> None:
         super().__init__(api, CUSTOM_RESOURCE_DEFINITION, "definition termination")
 
+    @override
     def _enqueue_container_of(self, deleted: Key) -> None:
         name = f"{deleted.plural}.{deleted.group}"
         if name in self._terminating and not self._api.store.size(deleted.group, deleted.plural):
             self._queue.add(name)
 
+    @override
     async def _finalize(self, name: str) -> None:
         store = self._api.store
         target = RequestTarget(CUSTOM_RESOURCE_DEFINITION, name=name)

@@ -1,7 +1,5 @@
 """Deletion of Events one hour after their last occurrence, matching kube-apiserver's default."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from datetime import datetime, timedelta

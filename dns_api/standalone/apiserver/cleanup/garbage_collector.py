@@ -3,8 +3,6 @@
 An object is never collected while the kind of one of its owners cannot be resolved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import Any

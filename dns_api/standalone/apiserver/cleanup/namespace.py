@@ -1,9 +1,8 @@
 """Finalization of deleted namespaces."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
+from typing import override
 
 from dns_api.standalone.apiserver.cleanup.workers import (
     MAX_CONCURRENT_DELETES,
@@ -32,6 +31,7 @@ class NamespaceController(ContainerFinalizer):
     def __init__(self, api: ApiContext) -> None:
         super().__init__(api, NAMESPACE, "namespace termination")
 
+    @override
     def _enqueue_container_of(self, deleted: Key) -> None:
         if deleted.namespace not in self._terminating:
             return
@@ -40,6 +40,7 @@ class NamespaceController(ContainerFinalizer):
         else:
             self._queue.add_after(deleted.namespace, RETRY_DELAY_S)  # coalesces a burst of deletions
 
+    @override
     async def _finalize(self, name: str) -> None:
         """Delete the namespace's objects, and remove its finalizer once it is empty."""
         store = self._api.store

@@ -1,7 +1,5 @@
 """Queueing, deletion and error handling shared by the cleanup controllers."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable
 

@@ -3,8 +3,6 @@
 Services are not assigned a cluster IP because there is no cluster network.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence

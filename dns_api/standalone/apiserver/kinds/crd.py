@@ -3,8 +3,6 @@
 Unlike in Kubernetes, NamesAccepted and Established are set synchronously and appear in the write response.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Resource descriptions for built-in kinds and CRDs, and type coercion for built-in objects."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import Iterable, Mapping
@@ -175,7 +173,7 @@ def _coerce_bytes(text: str, field: str, errors: list[FieldError]) -> str:
     return packed
 
 
-Crd = Mapping[str, Any]
+type Crd = Mapping[str, Any]
 
 AGE_COLUMN = PrinterColumn("Age", "date", ".metadata.creationTimestamp")
 

@@ -1,7 +1,5 @@
 """Per-kind hooks for create and update requests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Type checking of ObjectMeta, and management of the fields that the server sets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime

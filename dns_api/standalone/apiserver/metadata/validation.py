@@ -1,7 +1,5 @@
 """Validation errors and warnings for ObjectMeta whose field types have already been checked."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
@@ -20,7 +18,7 @@ from lib.kube.names import (
     validate_qualified_name,
 )
 
-Metadata = Mapping[str, Any]
+type Metadata = Mapping[str, Any]
 
 MAX_ANNOTATIONS_BYTES = 256 * 1024
 _MAX_CACHED_CHARS = 128

@@ -1,7 +1,5 @@
 """OpenAPI schemas for built-in kinds, in one YAML file per group version."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from importlib import resources

@@ -1,7 +1,5 @@
 """The entry point of the name server process."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

@@ -3,8 +3,6 @@
 The parent sends pickles. The child is not trusted, so it sends JSON of a bounded size.
 """
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 from collections.abc import Awaitable, Callable, Mapping
@@ -25,7 +23,7 @@ MAX_CHILD_MESSAGE_BYTES: Final = 256 * 1024
 MAX_OPEN_CALLS: Final = 8 * MAX_PENDING
 _LENGTH_BYTES: Final = 4
 
-Handler = Callable[..., Awaitable[object]]
+type Handler = Callable[..., Awaitable[object]]
 
 log = structlog.get_logger(__name__)
 

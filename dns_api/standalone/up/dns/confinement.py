@@ -1,7 +1,5 @@
 """What the name server process may read and write."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator

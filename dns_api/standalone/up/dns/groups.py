@@ -4,8 +4,6 @@ They can answer from their snapshots while there is no API server: during a star
 server is ready, the same servers connect to it, so no query is lost. This module must not import the controllers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncGenerator, Callable, Container, Mapping, Sequence
@@ -177,7 +175,8 @@ class GroupServers:
 
     async def _read_parent_metrics(self) -> bytes:
         with suppress(OSError):  # The name server's own metrics are still worth having.
-            return bytes(await asyncio.wait_for(self._parent.call("metrics"), METRICS_TIMEOUT_S))
+            async with asyncio.timeout(METRICS_TIMEOUT_S):
+                return bytes(await self._parent.call("metrics"))
         return b""
 
     def _read_record(self) -> dict[str, str]:

@@ -3,8 +3,6 @@
 Each applies to the calling thread and to those that it starts later. Each raises OSError if the kernel lacks it.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -1,7 +1,5 @@
 """A sample request to a conversion API, and the path that accepts it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 GROUP = "/apis/endpoint.hosted.dns.appthrust.io"

@@ -1,7 +1,5 @@
 """Tests that one reconcile compares only a bounded number of sources with Zones, and loses no records beyond that."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock, MagicMock
 

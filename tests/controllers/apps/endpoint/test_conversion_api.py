@@ -1,7 +1,5 @@
 """Tests for front-proxy authentication and discovery of the conversion APIs."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator

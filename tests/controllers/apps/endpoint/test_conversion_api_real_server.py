@@ -1,7 +1,5 @@
 """Tests for the conversion APIs behind a real kube-apiserver. Requires DNS_API_KUBE_PROGRAMS."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import urllib.error

@@ -1,7 +1,5 @@
 """Tests that conversion failures are reported and never delete records."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The cache of conversions, which gets an entry for every hostname that a source has had in the last ten minutes."""
 
-from __future__ import annotations
-
 import gc
 from unittest.mock import AsyncMock
 

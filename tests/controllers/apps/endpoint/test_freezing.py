@@ -1,7 +1,5 @@
 """Which RecordSets an edit of a Zone freezes, and which still go with their source."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
@@ -27,7 +25,7 @@ from tests.controllers.apps.conftest import target
 from tests.controllers.apps.endpoint.views import Views
 from tests.support.objects import zone_class
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 V4, V6 = "10.0.0.7", "2001:db8::7"
 AAAA = {"type": "AAAA", "a": None, "aaaa": {"addresses": [V6]}}
 CNAME = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}

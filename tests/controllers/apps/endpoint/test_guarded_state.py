@@ -1,7 +1,5 @@
 """The state of a hostname while the change guard blocks one of its RecordSets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

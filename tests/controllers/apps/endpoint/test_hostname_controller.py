@@ -1,7 +1,5 @@
 """Tests for generating RecordSets from EndpointRecordSets."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

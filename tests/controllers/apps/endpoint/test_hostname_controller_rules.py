@@ -1,7 +1,5 @@
 """Tests for the individual rules that decide which RecordSets an endpoint owns, writes, deletes and reports."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the choice between a source that has lost its address, or is its own target, and the other sources."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

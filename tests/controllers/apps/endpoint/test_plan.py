@@ -1,7 +1,5 @@
 """Tables for the RecordSets that are planned for a hostname, and for the end of its move to a child Zone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 
@@ -27,7 +25,7 @@ from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches,
 from tests.controllers.apps.endpoint.views import Views, as_targets, provider, weighted
 from tests.controllers.core import build
 
-Fields = dict[str, Any]
+type Fields = dict[str, Any]
 CONFLICT = status("Accepted", "False", "RecordSetConflict")
 GUARDED = status("Accepted", BLOCKED_BY_GUARD.status, BLOCKED_BY_GUARD.reason)
 REJECTED = status("Accepted", "False", "InvalidZoneClassRef")

@@ -1,7 +1,5 @@
 """Tests for each provider's endpoint conversion."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that a hostname stays published while it moves between Zones."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tables for single rules that keep an unplanned RecordSet, without a cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

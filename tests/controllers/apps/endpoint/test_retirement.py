@@ -1,7 +1,5 @@
 """Tests for creating RecordWithdrawals when addresses are removed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

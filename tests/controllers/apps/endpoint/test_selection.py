@@ -1,7 +1,5 @@
 """Unit tests for Zone selection and route acceptance."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

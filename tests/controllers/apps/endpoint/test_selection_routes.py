@@ -1,7 +1,5 @@
 """Tests for the choice between routes and other kinds of source, and for the warning before a move."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest
@@ -10,7 +8,7 @@ from tests.controllers.apps.caches import NAMESPACE, owner_labels
 from tests.controllers.apps.endpoint.views import Views, weighted
 
 OLD, NEW, DEFAULT = "192.0.2.1", "192.0.2.2", "192.0.2.99"
-Settings = dict[str, Any]
+type Settings = dict[str, Any]
 DECLARED: Settings = {"inferred": None}
 LOST: Settings = {"lostAt": "2027-01-01T00:00:00Z"}
 SOLVER: Settings = {"override": {"standby": True}}

@@ -1,7 +1,5 @@
 """Tables for the targets that one Zone takes from a hostname's sources and Gateways."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 
@@ -18,7 +16,7 @@ from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import HOSTNAME, NAMESPACE, Caches
 from tests.controllers.apps.endpoint.views import as_targets, provider, weighted
 
-Fields = dict[str, Any]
+type Fields = dict[str, Any]
 ONE, TWO, DEFAULT, TUNNEL = "192.0.2.1", "192.0.2.2", "192.0.2.99", "abc.cfargotunnel.com"
 LOST: Fields = {"lostAt": "2027-01-01T00:00:00Z"}
 TEXT: Fields = {"records": [{"type": "TXT", "rdata": ['"text"']}]}

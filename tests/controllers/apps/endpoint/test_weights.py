@@ -1,7 +1,5 @@
 """Tables for the weighted members that the namespaces `default` and `canary` request for one hostname."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock
@@ -19,7 +17,7 @@ from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from tests.controllers.apps.caches import HOSTNAME, NAMESPACE, Caches, store
 from tests.controllers.apps.endpoint.views import as_targets
 
-Fields = dict[str, Any]
+type Fields = dict[str, Any]
 OWN, OTHER = "192.0.2.1", "192.0.2.2"
 MANY = [f"198.18.0.{each}" for each in range(MAX_CHECKED_VALUES)]
 OPEN_GRANT = {"namespaces": {"from": "All"}}

@@ -1,7 +1,5 @@
 """A domain with a public and an internal Zone, in informer caches that a test fills."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.endpoint_group import SELECTED_BY_ANNOTATION

@@ -1,7 +1,5 @@
 """Tests for the copies that a Zone gets of the records that it includes."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

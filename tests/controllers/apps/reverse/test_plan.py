@@ -1,7 +1,5 @@
 """Tests for the planning of automatic PTR records."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import Any
 from unittest.mock import Mock, patch

@@ -1,7 +1,5 @@
 """Tests for parsing and validating hostname annotations."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the time at which a source object gets an Event about a hostname."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from unittest.mock import MagicMock

@@ -1,7 +1,5 @@
 """Tests for the Gateway source."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

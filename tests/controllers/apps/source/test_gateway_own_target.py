@@ -1,7 +1,5 @@
 """One route of a shared Gateway gets its own target, as the warning and the guide describe."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

@@ -1,7 +1,5 @@
 """Tests for the hostnames and targets that a route gets from its Gateways."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from string import ascii_lowercase
 from typing import Any

@@ -1,7 +1,5 @@
 """What a route's hostname has in a public and an internal Zone while its parents change, on a manual clock."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any

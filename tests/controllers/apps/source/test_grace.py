@@ -1,7 +1,5 @@
 """Tests for the grace period after a Service or Gateway loses all its addresses or a hostname."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from functools import partial

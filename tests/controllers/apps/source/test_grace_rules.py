@@ -1,7 +1,5 @@
 """Tables for the targets that a hostname keeps during a grace period, without a cluster."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The names and addresses that a Node requests. tests/cluster/test_nodes.py runs the source on kube-apiserver."""
 
-from __future__ import annotations
-
 import gc
 import json
 import tracemalloc

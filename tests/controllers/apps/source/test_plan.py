@@ -1,7 +1,5 @@
 """Tests for parsing the targets of Services and Gateways."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

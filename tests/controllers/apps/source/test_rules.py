@@ -1,7 +1,5 @@
 """Tests for the individual rules and size limits of the endpoint sources."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The Nodes whose addresses a NodePort Service publishes."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import MagicMock
 

@@ -1,7 +1,5 @@
 """Tests for the source mappings, external-dns annotations and shared hostnames."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path

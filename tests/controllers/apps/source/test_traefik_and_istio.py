@@ -1,7 +1,5 @@
 """The rules of the Traefik and Istio sources. tests/interop compares the ordinary cases with external-dns."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

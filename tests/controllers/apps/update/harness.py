@@ -1,7 +1,5 @@
 """An UpdateKey and a gateway for dynamic updates, with caches that a test fills."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from dataclasses import replace

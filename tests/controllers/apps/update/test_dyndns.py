@@ -1,7 +1,5 @@
 """dyndns2 requests and passwords."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Requests to a gateway, and the progress of changes, with caches that the test fills."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The gateway's listener shares its connections among clients, and answers accepted requests before it stops."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import ExitStack, closing

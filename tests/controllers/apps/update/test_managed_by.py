@@ -1,7 +1,5 @@
 """The RecordSets that an UpdateKey must not take over."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Prerequisites and update operations (RFC 2136 sections 3.2 and 3.4)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Bodies, record content and passwords of the PowerDNS API."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from dataclasses import replace

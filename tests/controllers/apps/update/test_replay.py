@@ -1,7 +1,5 @@
 """The bounds of the replay log."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Compile CEL expressions against a sample schema."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from controllers.core.celruntime.expression import Bindings, CelFailure, Environment, Expression, ResultType

@@ -1,7 +1,5 @@
 """An adapter for `cel-python`, the independent CEL engine used in differential tests."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Mapping
 from enum import Enum

@@ -1,7 +1,5 @@
 """Hypothesis strategies for well-typed CEL expressions that both engines support, and for their inputs."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Tests for CEL cost estimation and input limits."""
 
-from __future__ import annotations
-
 import sys
 from types import FrameType
 from typing import Any, Final

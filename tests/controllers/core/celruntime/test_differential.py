@@ -3,8 +3,6 @@
 Each known difference cites the section of the CEL language definition (google/cel-spec) that supports our result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 from typing import Any, Final

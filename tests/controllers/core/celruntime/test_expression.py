@@ -1,7 +1,5 @@
 """Tests for CEL type checking and evaluation."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

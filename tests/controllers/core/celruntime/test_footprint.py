@@ -1,7 +1,5 @@
 """Inputs with equal footprints must give equal results."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

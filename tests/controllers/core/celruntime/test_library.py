@@ -1,10 +1,6 @@
 """Tests for the functions of kro's CEL environment."""
 
-from __future__ import annotations
-
-import gc
 import json
-import sys
 from typing import Any
 
 import pytest
@@ -142,12 +138,5 @@ def test_unsupported_map_key_type_is_a_compile_error() -> None:
     assert "map key" in compile_error("{'v': {null: 1}}", ResultType.OBJECT)
 
 
-@pytest.mark.slow
-def test_null_result_keeps_its_reference() -> None:
-    """cel-expr-python 0.1.3 released None once too often, which eventually aborted Python 3.11."""
-    expression, values = compiled("{'v': null}", ResultType.OBJECT), bind_self(SELF)
-    gc.collect()
-    before = sys.getrefcount(None)
-    for _ in range(1000):
-        assert expression.evaluate(values) == {"v": None}
-    assert sys.getrefcount(None) > before - 500
+def test_result_may_contain_null() -> None:
+    assert compiled("{'v': null}", ResultType.OBJECT).evaluate(bind_self(SELF)) == {"v": None}

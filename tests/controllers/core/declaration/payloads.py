@@ -1,7 +1,5 @@
 """Record bodies and Provider settings for the tests of payloads and of conflicts at one name."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.controllers.core.build import schema

@@ -1,7 +1,5 @@
 """A zone that the namespace `team` shares with the tenants `a`, `b` and `c`, composed step by step."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

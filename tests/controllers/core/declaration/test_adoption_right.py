@@ -1,7 +1,5 @@
 """`mayAdopt` tells the provider that a grant lists an item's name and type for its tenant."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

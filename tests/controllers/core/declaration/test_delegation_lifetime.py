@@ -1,7 +1,5 @@
 """The state table that keeps a delegated Zone until no resolver refers to it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

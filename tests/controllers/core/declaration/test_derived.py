@@ -1,7 +1,5 @@
 """The tenant rules for records that the Zone of namespace `team` includes from another."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

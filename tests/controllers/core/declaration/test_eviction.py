@@ -1,7 +1,5 @@
 """Evictions, and limits on the record sets of a grant."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

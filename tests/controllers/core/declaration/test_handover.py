@@ -1,7 +1,5 @@
 """A hostname passes to another namespace with all its types, and to an equal request first."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """One holder per hostname, and the names of the zone's name servers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for the name tree of a zone: replaced delegations, hidden records and the selection of related items."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

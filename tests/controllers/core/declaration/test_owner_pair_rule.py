@@ -1,7 +1,5 @@
 """Tests for conflicts between RecordSets with the same DNS name."""
 
-from __future__ import annotations
-
 from itertools import combinations
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for payload validation and conversion during composition."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from typing import Any

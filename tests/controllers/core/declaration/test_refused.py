@@ -1,7 +1,5 @@
 """A request that the provider has refused reserves nothing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

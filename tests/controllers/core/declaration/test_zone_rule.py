@@ -1,7 +1,5 @@
 """Tests for Zone acceptance and for the messages that explain a blocked deletion."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -162,7 +160,7 @@ def test_part_is_listed_only_after_it_exists() -> None:
     assert compose(inputs(*large(), units=second)).parts == {unit.spec.part: unit.spec for unit in second}
 
 
-Lose = Callable[[list[ZoneUnit]], list[ZoneUnit]]
+type Lose = Callable[[list[ZoneUnit]], list[ZoneUnit]]
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,5 @@
 """The table of a move's phases, and what admission allows in `spec.moves`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Tests for what a move waits for before it is Ready."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for dry-run plans and their agreement with composition."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for RecordWithdrawals in dry-run plans."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

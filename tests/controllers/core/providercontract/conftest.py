@@ -1,7 +1,5 @@
 """Fixtures for conversion tests: a virtual clock, a CA and a webhook server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from pathlib import Path

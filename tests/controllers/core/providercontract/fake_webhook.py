@@ -1,7 +1,5 @@
 """A scriptable HTTPS conversion webhook and a resolver for its Service name."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import socket
@@ -20,8 +18,8 @@ NAMESPACE, NAME = "dns-system", "convert"
 HOST = f"{NAME}.{NAMESPACE}.svc"
 KIND = {"apiVersion": "dns.appthrust.io/v1alpha1", "kind": "ProviderConversionReview"}
 
-Review = dict[str, Any]
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+type Review = dict[str, Any]
+type Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class LocalResolver(AbstractResolver):

@@ -1,7 +1,5 @@
 """Tests for Provider version resolution and compiled contracts."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

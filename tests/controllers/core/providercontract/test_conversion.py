@@ -1,7 +1,5 @@
 """Tests for ConversionClient against a real HTTPS server."""
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 from collections.abc import AsyncIterator, Callable
@@ -40,7 +38,7 @@ CONTEXT = {
     "zone": {"namespace": "team", "name": "example", "domainName": "example.com"},
     "recordSet": {"namespace": "app", "name": "www-a", "recordName": "www", "type": "A"},
 }
-Answer = Callable[[str], Any]
+type Answer = Callable[[str], Any]
 
 
 @pytest.fixture

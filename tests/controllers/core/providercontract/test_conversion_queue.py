@@ -1,7 +1,5 @@
 """Tests for caching, fairness and backoff in ConversionQueue."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -26,7 +24,7 @@ ZONE, OTHER = ObjectKey("team", "example"), ObjectKey("team", "other")
 DOWN = ConversionUnavailable("connection refused")
 CALL_S = 0.01
 
-Answer = Callable[[ConversionRequest], ConversionOutcome]
+type Answer = Callable[[ConversionRequest], ConversionOutcome]
 
 
 def done(request: ConversionRequest) -> ConversionOutcome:

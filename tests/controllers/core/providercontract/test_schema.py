@@ -1,7 +1,5 @@
 """Tests for the validation of payload schemas and payloads."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest
@@ -11,7 +9,7 @@ from hypothesis import strategies as st
 from controllers.core.providercontract.schema import MAX_WORK, CompiledSchema, validate_schema
 from lib.base.field import Field, FieldError
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def described(properties: dict[str, Json], **more: Any) -> Json:

@@ -1,7 +1,5 @@
 """Parent and child Zones that a test reconciles on demand, to see which Zone has authority over a name."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

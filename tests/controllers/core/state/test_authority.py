@@ -1,7 +1,5 @@
 """The authority rule over several zones. All objects share one creationTimestamp, and no state survives between compositions."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tables for the parts of the authority rule that concern views, renames, moves and overlapping records."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock
@@ -16,7 +14,7 @@ from controllers.core.state.parts import build_item
 from tests.controllers.core import build
 from tests.controllers.core.state.nested_zones import CHILD, CONFLICT, DENIED, OK, PARENT, Cluster, key
 
-Fields = dict[str, Any]
+type Fields = dict[str, Any]
 OWN_CHILD, TWIN, HEIR = "a/team.example.com", "a/twin", "b/example.com"
 INTERNAL: Fields = {"zoneClassRef": {"namespace": "team", "name": "lan"}}
 COVERING: Fields = {"sources": {"coverChildZones": True}}

@@ -1,7 +1,5 @@
 """Tests for cross-namespace grants and the confidentiality of denial messages."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 from unittest.mock import Mock

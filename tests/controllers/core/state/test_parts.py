@@ -1,7 +1,5 @@
 """Tests for assigning items to ZoneUnit parts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

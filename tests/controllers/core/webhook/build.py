@@ -1,7 +1,5 @@
 """Builders for valid manifests. Each accepts `changes`, which override fields by dotted path."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -16,7 +14,7 @@ from controllers.core.webhook.handler import LookupUnavailableError
 from lib.base.field import FieldError
 from lib.kube.objects import ObjectKey
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 PROVIDER: Final = "edge.example.com"
 REF: Final = {"name": PROVIDER, "version": "v1"}

@@ -1,7 +1,5 @@
 """Oversized and deeply nested field values, each with the validator that must reject it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -15,7 +13,7 @@ LABELS = {f"l{i}": "v" for i in range(100_000)}
 PATTERNS = [{"name": {"pattern": "(\\pL{20}){9}" + str(i)}, "types": ["A"]} for i in range(20_000)]
 SCHEMA = "spec.versions.0.zone.schemas.adoption.openAPIV3Schema"
 RULES = "spec.versions.0.zone.validationRules"
-Validator = Callable[[Manifest], list[FieldError]]
+type Validator = Callable[[Manifest], list[FieldError]]
 
 
 def nest(depth: int) -> Any:

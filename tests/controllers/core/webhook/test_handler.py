@@ -1,7 +1,5 @@
 """Tests for AdmissionReview handling."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -3,8 +3,6 @@
 Work is measured in function calls, so the results do not depend on machine speed.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests for the generated webhook configuration, Service and certificates."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

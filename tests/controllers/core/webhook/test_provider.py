@@ -1,7 +1,5 @@
 """Tests for Provider admission."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for RecordSet admission."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Admission of `spec.secondary` and `spec.catalog`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the webhook server over TLS: routing, limits, timeouts and certificate reloading."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import ssl

@@ -1,7 +1,5 @@
 """Tests for status admission of Zones, RecordSets and ZoneClasses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

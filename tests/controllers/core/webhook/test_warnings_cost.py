@@ -1,7 +1,5 @@
 """The warnings about a write of a Zone run in admission, so they must stay cheap in a large installation."""
 
-from __future__ import annotations
-
 from unittest.mock import AsyncMock
 
 from controllers.core.state.inputs import CoreInformers

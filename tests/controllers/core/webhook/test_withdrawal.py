@@ -1,7 +1,5 @@
 """Tests for admission of RecordWithdrawals, waivers and their ZoneUnit entries."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 
@@ -15,7 +13,7 @@ from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import provider
 from tests.controllers.providers.shared.withdrawal_data import WITHDRAWAL as ITEM
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 STORAGE = ContractCache().storage(provider(), build.PROVIDER["name"])
 DIGEST = "sha256:" + "0" * 64
 RESERVATION = {"group": "ipam.example.com", "kind": "IPReservation", "name": "edge-1", "uid": "r-1"}

@@ -1,7 +1,5 @@
 """Tests for Zone admission."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for admission of ZoneUnit specs, statuses and deletions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

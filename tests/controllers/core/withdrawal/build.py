@@ -1,7 +1,5 @@
 """Builders for RecordWithdrawals, waivers and provider results."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the acceptance of RecordWithdrawals and their entries in the ZoneUnit."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from typing import Any

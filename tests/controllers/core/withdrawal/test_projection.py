@@ -1,7 +1,5 @@
 """Tests that only current provider results reach RecordWithdrawal status."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for RecordWithdrawal status patches."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the Accepted condition of waivers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from dataclasses import replace

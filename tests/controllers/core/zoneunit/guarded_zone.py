@@ -1,7 +1,5 @@
 """Builders for a zone with a change guard and programmed RecordSets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A property test that CompositionCache does not change the result of composition."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -85,7 +83,7 @@ class Scene:
         return replace(given, conversion_results=known)
 
 
-Step = tuple[Any, ...]
+type Step = tuple[Any, ...]
 
 INDEXES = st.integers(0, 4)
 CLAIM = st.tuples(

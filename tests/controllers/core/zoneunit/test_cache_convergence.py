@@ -1,7 +1,5 @@
 """Tests for when a RecordSet is left out of compositions, and for the events that bring it back."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

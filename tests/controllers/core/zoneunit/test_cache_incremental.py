@@ -1,7 +1,5 @@
 """Differential tests: skipping converged RecordSets and unrelated items must not change a composition."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests that a recreated RecordSet with the same generation does not inherit the previous one's result."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.api.record_set import RecordSet, RecordSetStatus

@@ -1,7 +1,5 @@
 """Tests for asking the API server whether a namespace or the RecordSet CRD caused a deletion."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

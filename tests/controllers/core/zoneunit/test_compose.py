@@ -1,7 +1,5 @@
 """Tests for adding, keeping and removing ZoneUnit items."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the writes and requeues of CoreReconciler against the embedded API server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import suppress

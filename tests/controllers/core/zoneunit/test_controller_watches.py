@@ -1,7 +1,5 @@
 """Tests for the Zones that an event on an overlapping Zone or ZoneUnit enqueues."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for CoreReconciler with the embedded API server and an HTTPS conversion webhook."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from functools import partial
@@ -46,8 +44,8 @@ DEFINITIONS = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
 )
 LIMIT_S = 60.0
-Object = dict[str, Any]
-StatusAndReason = tuple[str, str]
+type Object = dict[str, Any]
+type StatusAndReason = tuple[str, str]
 
 
 class World:
@@ -273,7 +271,8 @@ async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
         await asyncio.sleep(0.01)
     await world.zone("free")
     await world.claim("free-www", None, zone="free")
-    await asyncio.wait_for(world.until_item("free-www", lambda _: True, zone="free"), 5)
+    async with asyncio.timeout(5):
+        await world.until_item("free-www", lambda _: True, zone="free")
     for name in stuck:
         await world.until_accepted_is(f"{name}-www", ("Unknown", "ProviderConversionUnavailable"))
 
@@ -289,7 +288,8 @@ async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: 
     assert "failed TLS verification" in message
     fixed = provider_spec(world.webhook.declaration())
     await world.client.patch_merge(PROVIDERS, {"spec": fixed}, name=PROVIDER["name"])
-    await asyncio.wait_for(world.until_item("www", lambda _: True), 5)
+    async with asyncio.timeout(5):
+        await world.until_item("www", lambda _: True)
 
 
 @pytest.fixture

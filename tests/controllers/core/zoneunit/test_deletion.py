@@ -1,7 +1,5 @@
 """Tests for evictions in a composition, and for the advice on a terminating Zone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the results that confirm the deletion of an item."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

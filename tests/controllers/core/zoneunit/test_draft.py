@@ -1,7 +1,5 @@
 """Tests for the draft of a composition."""
 
-from __future__ import annotations
-
 from controllers.core.zoneunit.acceptance import accept_zone
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose

@@ -1,7 +1,5 @@
 """The pause of a zone's reconciles during a bulk write."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

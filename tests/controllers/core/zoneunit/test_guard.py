@@ -1,7 +1,5 @@
 """Tests for the change guard's threshold, exemptions, confirmation and batching."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests for mass deletions in a protected zone, and for the changes that the ZoneUnits store as held."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for what follows from a hold, whichever rule returns it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The manager caches an item for every RecordSet, so the size of one decides its memory."""
 
-from __future__ import annotations
-
 import sys
 
 from controllers.api.zone_unit import UnitRecordSet

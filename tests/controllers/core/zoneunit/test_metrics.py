@@ -1,7 +1,5 @@
 """Tests for the gauges of unprogrammed objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime

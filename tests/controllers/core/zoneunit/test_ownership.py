@@ -1,7 +1,5 @@
 """The ownership status of a Zone and of the destination of its move, and the confirmation that removes orphans."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

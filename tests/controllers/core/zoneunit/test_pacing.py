@@ -1,7 +1,5 @@
 """Tests for the share of a reconcile that one tenant's changes may take."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

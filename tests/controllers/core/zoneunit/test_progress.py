@@ -1,7 +1,5 @@
 """Only the event of a status or a plain edit that the core controller has just written is ignored."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

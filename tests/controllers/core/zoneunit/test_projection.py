@@ -1,7 +1,5 @@
 """Tests for copying provider results to Zone and RecordSet status."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

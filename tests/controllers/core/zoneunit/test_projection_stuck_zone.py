@@ -1,7 +1,5 @@
 """What a Zone reports while it waits for a confirmation, while reconciles fail, and about its orphans."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A part that has lost its last item terminates for as long as the provider takes. The zone must not notice."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for zones whose Provider does not support parts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

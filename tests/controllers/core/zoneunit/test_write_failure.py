@@ -1,7 +1,5 @@
 """Tests for fallback specs and error reporting when a ZoneUnit write is rejected."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for ZoneUnit and finalizer writes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

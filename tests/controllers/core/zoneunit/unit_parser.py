@@ -1,7 +1,5 @@
 """Parsing of successive versions of ZoneUnits, without an informer."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Builders of ZoneUnit items and Cloudflare records for unit tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Test harness that runs the manager and admission against the embedded API server and a fake Cloudflare."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for Cloudflare API failures, throttling and inconsistent responses."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

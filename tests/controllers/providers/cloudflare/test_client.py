@@ -1,7 +1,5 @@
 """Tests for response parsing and error handling in the Cloudflare client."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the fake matches Cloudflare's SDK and API reference."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

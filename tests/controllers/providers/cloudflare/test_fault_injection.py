@@ -1,7 +1,5 @@
 """Property tests that random edits, faults and crashes converge without modifying unowned records."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import Sequence

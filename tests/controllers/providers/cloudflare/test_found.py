@@ -1,7 +1,5 @@
 """Tests for the differences between a RecordSet and its records that are no drift."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

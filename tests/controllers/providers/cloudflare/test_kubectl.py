@@ -1,7 +1,5 @@
 """End-to-end tests of the Cloudflare provider with kubectl."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

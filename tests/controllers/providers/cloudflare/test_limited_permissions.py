@@ -1,7 +1,5 @@
 """Tests for the token of external-dns, and for records that no token can change."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.cloudflare.account import open_account

@@ -1,7 +1,5 @@
 """Tests for record ownership tracking in Cloudflare zones."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from functools import partial

@@ -1,7 +1,5 @@
 """Tests for creating, updating and deleting Cloudflare records."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS

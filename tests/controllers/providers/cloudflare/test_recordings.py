@@ -1,7 +1,5 @@
 """Replay of recorded Cloudflare exchanges: the client must read the responses, and the fake must give them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

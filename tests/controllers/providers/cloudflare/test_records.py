@@ -1,7 +1,5 @@
 """Tests for planning Cloudflare record changes."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any, cast
 

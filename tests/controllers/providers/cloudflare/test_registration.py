@@ -1,7 +1,5 @@
 """Tests that the Cloudflare SDK is needed only when the provider is enabled, and that Secrets are not watched."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the rules of Cloudflare that docs/development/cloud-fakes.md lists, in the fake and in the provider."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

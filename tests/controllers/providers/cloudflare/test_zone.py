@@ -1,7 +1,5 @@
 """Tests for creating, adopting and deleting Cloudflare zones."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES

@@ -1,7 +1,5 @@
 """Test harness that runs the manager with the external provider against the embedded API server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests for comparing DNS answers with desired records."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import dns.message

@@ -1,7 +1,5 @@
 """Tests for zones whose name servers are discovered from the delegation."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

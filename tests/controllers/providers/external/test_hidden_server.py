@@ -1,7 +1,5 @@
 """Tests for withdrawals from zones with undelegated, unreachable or unresolvable name servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

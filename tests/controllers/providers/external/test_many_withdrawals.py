@@ -1,7 +1,5 @@
 """Tests for the limit on withdrawals per zone."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that conditions track external zones served by NSD, Knot and BIND."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

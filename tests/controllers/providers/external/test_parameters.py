@@ -1,7 +1,5 @@
 """Tests for external ZoneClass parameters."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

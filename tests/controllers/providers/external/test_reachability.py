@@ -1,7 +1,5 @@
 """Tests that the external provider sends only DNS queries and never reads Secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Tests for verifying withdrawals in external zones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that unusual zone content gives the same results with NSD, Knot and BIND."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

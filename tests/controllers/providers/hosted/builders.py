@@ -1,7 +1,5 @@
 """Builders of ZoneUnits, ZoneClasses and server reports for unit tests."""
 
-from __future__ import annotations
-
 from itertools import count, islice
 from typing import Any
 

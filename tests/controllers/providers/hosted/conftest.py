@@ -1,7 +1,5 @@
 """Fixtures for the hosted provider tests."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A fake name server that validates HostedZone snapshots and reports status but does not answer queries."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Test harness with the hosted controllers and fake name servers. Tests write ZoneUnits in place of core."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """A SnapshotPublisher that runs one step at a time, without informers or an API server."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from itertools import count

@@ -1,7 +1,5 @@
 """Run the hosted provider's publish decision and its ZoneUnit reconciler one call at a time."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for ZoneClasses that use a Provider version other than the storage version."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

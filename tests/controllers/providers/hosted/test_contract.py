@@ -1,7 +1,5 @@
 """Tests for the hosted Provider manifest."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for a CNAME that conflicts with an in-zone name server."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from lib.kube.objects import ObjectKey

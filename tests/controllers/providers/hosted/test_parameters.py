@@ -1,7 +1,5 @@
 """Tests for hosted ZoneClass parameters."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the parameter schema's patterns agree with the controller's validation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for discovering name servers from EndpointSlices."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for concurrent managers and bursts of edits."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject

@@ -1,7 +1,5 @@
 """Weighted RecordSets in a zone that is signed or has secondaries."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Tests for ZoneClass changes, domain conflicts and deletion of hosted zones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

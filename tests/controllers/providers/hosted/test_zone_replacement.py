@@ -1,7 +1,5 @@
 """Tests for a Zone that takes over the domain of a terminating one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

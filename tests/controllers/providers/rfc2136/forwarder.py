@@ -1,7 +1,5 @@
 """A proxy that makes a primary behave like a conditional forwarder zone of Technitium, which BIND and Knot do not have."""
 
-from __future__ import annotations
-
 import socket
 import socketserver
 import threading

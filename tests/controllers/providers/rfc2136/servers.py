@@ -1,7 +1,5 @@
 """BIND, Knot and PowerDNS as primaries on loopback, to which zones can be added while they run."""
 
-from __future__ import annotations
-
 import json
 import signal
 import sqlite3
@@ -30,7 +28,7 @@ KEY = dns.tsig.Key(KEY_NAME, SECRET, ALGORITHM)
 TIMEOUT_S = 60.0
 ZONE_TEXT = "$TTL 300\n@ SOA ns.example.net. hostmaster.example.net. 1 3600 600 86400 60\n@ NS ns.example.net.\n"
 
-Record = tuple[str, str, int, str]
+type Record = tuple[str, str, int, str]
 """Owner name without the trailing dot, type, TTL and RFC 1035 text."""
 
 

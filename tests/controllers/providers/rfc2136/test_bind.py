@@ -1,7 +1,5 @@
 """The backend against BIND configurations that differ from the usual one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

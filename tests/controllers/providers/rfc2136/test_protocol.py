@@ -1,7 +1,5 @@
 """Messages, hostile responses and name server checks. `tests/conformance` runs the provider against real servers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing
@@ -33,7 +31,7 @@ from tests.controllers.providers.shared.lifecycle.rrsets import WWW, item, rrset
 from tests.support.name_servers import HOST
 
 SOA = dns.rrset.from_text(f"{DOMAIN}.", 60, "IN", "SOA", "ns. hostmaster. 1 1 1 1 1")
-Script = Callable[[dns.message.Message], list[bytes]]
+type Script = Callable[[dns.message.Message], list[bytes]]
 
 
 def record(rdtype: str, text: str, ttl_s: int = 60, name: str = WWW) -> dns.rrset.RRset:

@@ -1,7 +1,5 @@
 """Builders for record sets with routing policies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.zone_unit import UnitRecordSet

@@ -1,7 +1,5 @@
 """Test harness that runs the manager with the Route 53 provider against the embedded API server and a fake AWS."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read the actions that the documented IAM policy allows."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Test harness that runs one ZoneUnit reconciler with a simulated API server, core controller and clock."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -40,7 +38,7 @@ KEY = ObjectKey(harness.TEAM, "zone")
 INTERVALS = Intervals(change_poll_s=1.0, rejection_retry_s=60.0, retry_s=1.0, max_retry_s=10.0, outage_s=1.0)
 CREATED = "2026-01-01T00:00:00Z"
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 
 def item(owner: str, address: str, *, generation: int = 1) -> Object:

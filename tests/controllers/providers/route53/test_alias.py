@@ -1,7 +1,5 @@
 """Tests for aliases to names in their own hosted zone."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS

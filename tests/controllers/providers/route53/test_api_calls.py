@@ -1,7 +1,5 @@
 """Tests for the number of Route 53 calls with pending changes, rejected changes and idle zones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

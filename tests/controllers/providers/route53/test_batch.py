@@ -1,7 +1,5 @@
 """Tests that batches of Route 53 changes stay within the limits of ChangeResourceRecordSets."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.route53.backend import LIMITS

@@ -1,7 +1,5 @@
 """Tests for detecting pagination loops."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Tests for encoding and parsing Route 53 names and values."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Property tests that random edits, faults and restarts converge without modifying unowned resources."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from dataclasses import dataclass, field

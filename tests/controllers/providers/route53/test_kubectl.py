@@ -1,7 +1,5 @@
 """End-to-end tests of `dns-api up --route53` with kubectl, against the fake and moto."""
 
-from __future__ import annotations
-
 import secrets
 import shutil
 import sys

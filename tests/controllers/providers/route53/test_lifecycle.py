@@ -1,7 +1,5 @@
 """Route 53 behavior beyond the conformance suite: aliases, value limits, batching and events."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS

@@ -1,7 +1,5 @@
 """Tests for an adopted hosted zone with only the IAM role of external-dns."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Tests for record ownership tracking in Route 53 hosted zones."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable
 from concurrent.futures import ThreadPoolExecutor

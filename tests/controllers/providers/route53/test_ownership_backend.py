@@ -1,7 +1,5 @@
 """Tests for the Route 53 ownership backend."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

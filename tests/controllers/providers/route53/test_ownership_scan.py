@@ -1,7 +1,5 @@
 """The search for snapshots skips other names, and never a manifest or page."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the documented IAM policy grants exactly the actions that the provider uses."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

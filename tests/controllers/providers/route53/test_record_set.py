@@ -1,7 +1,5 @@
 """Tests for record set adoption, batching and error handling."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Replay of recorded Route 53 exchanges: the client must read the responses, and the fake must give them."""
 
-from __future__ import annotations
-
 import json
 from concurrent.futures import ThreadPoolExecutor
 from itertools import groupby

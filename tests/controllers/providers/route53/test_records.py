@@ -1,7 +1,5 @@
 """Tests for planning Route 53 changes and parsing payloads and provider state."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

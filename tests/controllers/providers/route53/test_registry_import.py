@@ -1,7 +1,5 @@
 """The import of aliases, wildcards and the members of routing policies from external-dns."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

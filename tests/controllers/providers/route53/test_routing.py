@@ -1,7 +1,5 @@
 """Routing policies: their validation, their changes, and names that several writers share."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

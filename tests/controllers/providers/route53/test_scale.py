@@ -1,7 +1,5 @@
 """Tests for the number of writes needed to sync large zones."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from pathlib import Path

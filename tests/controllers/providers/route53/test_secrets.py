@@ -3,8 +3,6 @@
 Only the log has the text of a refused change.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import traceback

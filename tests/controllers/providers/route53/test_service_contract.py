@@ -3,8 +3,6 @@
 moto cross-checks the fake. Its known differences are listed in `MOTO_GAPS` and marked xfail.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Tests for the rules of Route 53 that docs/development/cloud-fakes.md lists, in the fake and in the provider."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

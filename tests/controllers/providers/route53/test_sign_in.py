@@ -1,7 +1,5 @@
 """The user's AWS profile works as in the AWS CLI, and each failure to sign in says which kind it is."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from concurrent.futures import ThreadPoolExecutor

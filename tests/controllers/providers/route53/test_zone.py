@@ -1,7 +1,5 @@
 """Tests for creating, adopting and deleting hosted zones."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES

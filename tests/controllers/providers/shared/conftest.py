@@ -1,7 +1,5 @@
 """Test harness that runs the manager with the example provider against the embedded API server."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A provider without the lifecycle library. Its backend is an in-memory Notebook, and its identity kind is Pen."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass, field
@@ -65,7 +63,7 @@ class PenStatus(Model):
     """Observed state of the example identity. It has no fields."""
 
 
-Pen = ApiObject[PenSpec, PenStatus]
+type Pen = ApiObject[PenSpec, PenStatus]
 
 
 @dataclass

@@ -1,7 +1,5 @@
 """Helpers that run the lifecycle's planner with a provider's codec."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Tests for deciding when the credential of an identity is checked again."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from unittest.mock import Mock
 

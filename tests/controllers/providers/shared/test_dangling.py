@@ -1,7 +1,5 @@
 """Tests for the detection of a CNAME that would replace working records but leads nowhere."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.zone_unit import UnitRecordSet

@@ -1,7 +1,5 @@
 """Mapping of watch events to reconcile keys, and the lifetime of the watches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the parameters and references that several providers accept."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the shared provider helpers, using the example provider in a real manager."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES

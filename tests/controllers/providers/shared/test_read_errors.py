@@ -1,7 +1,5 @@
 """Tests that persistent read errors are visible in status."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for StatusReporter's preconditions and its handling of rejected writes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import nullcontext, suppress
 from dataclasses import replace

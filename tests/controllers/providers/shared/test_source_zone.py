@@ -1,7 +1,5 @@
 """Tests for collecting the records of a zone that is being imported."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.shared.source_zone import SourceZone

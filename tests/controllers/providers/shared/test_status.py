@@ -1,7 +1,5 @@
 """Tests for computing, delaying and patching ZoneUnit status."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for the rules that decide whether a provider acts on a ZoneUnit or a ZoneClass."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Tests for withdrawal verification, using a fake clock."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import Any

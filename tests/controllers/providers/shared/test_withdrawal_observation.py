@@ -1,7 +1,5 @@
 """Tests for deriving withdrawal observations from probe rounds."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import pairwise
 

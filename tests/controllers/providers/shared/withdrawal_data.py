@@ -1,7 +1,5 @@
 """A sample withdrawal item of a ZoneUnit."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 ADDRESS: Final = "192.0.2.1"

@@ -1,7 +1,5 @@
 """What is behind a webhook in tests: a fake, or the real external-dns with PowerDNS or moto's Route 53."""
 
-from __future__ import annotations
-
 import json
 import signal
 import sys
@@ -24,7 +22,7 @@ from tests.support.name_servers import HOST, wait_for
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 WEBHOOK_SERVER_URL = "http://127.0.0.1:8888"
 """The only address on which `external-dns --webhook-server` listens."""
 

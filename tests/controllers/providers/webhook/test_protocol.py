@@ -1,7 +1,5 @@
 """Conversion, configuration and defenses against unreliable webhooks. `tests/conformance` runs the whole provider."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Callable, Sequence

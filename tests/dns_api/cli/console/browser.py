@@ -1,7 +1,5 @@
 """Fixtures that start Chromium, and a user who operates the console in it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

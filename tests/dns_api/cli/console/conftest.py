@@ -1,7 +1,5 @@
 """Fixtures for a separate `dns-api up`, so that its console does not watch the objects of other tests."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.product.product import Up

@@ -1,7 +1,5 @@
 """A console with users in several roles, and the role that each page requires."""
 
-from __future__ import annotations
-
 import html
 import re
 from base64 import b64encode

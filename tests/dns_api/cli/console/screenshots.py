@@ -7,8 +7,6 @@ The first takes the picture in the README, and the second every page in each siz
 Diagnostics send queries, hence the network namespace. `test_browser_walk.py` checks the same zones and pages.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import shlex

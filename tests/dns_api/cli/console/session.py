@@ -1,7 +1,5 @@
 """A signed-in HTTP client for the console, for tests that need no browser."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

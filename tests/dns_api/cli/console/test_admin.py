@@ -1,7 +1,5 @@
 """The console's administration pages, confirmed with DNS queries."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import io

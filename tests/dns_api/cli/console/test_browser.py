@@ -1,7 +1,5 @@
 """Each console flow in Chromium, confirmed with DNS queries and checked with axe."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Fixes, roles, risky actions, fields and traffic in Chromium, on a desktop and on a phone."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

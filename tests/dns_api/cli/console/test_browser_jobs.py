@@ -1,7 +1,5 @@
 """Jobs that must be possible from start to finish in Chromium, with only the buttons that the role can use."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

@@ -1,7 +1,5 @@
 """What people paste into the console, its wording, and the export of disabled records, in Chromium."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from pathlib import Path

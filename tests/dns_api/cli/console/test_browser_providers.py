@@ -1,7 +1,5 @@
 """The record table, an import and Undo in Chromium, at each provider and on kube-apiserver too."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """A Cloudflare zone in the console, in Chromium, with `dns-api up` and a fake Cloudflare."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

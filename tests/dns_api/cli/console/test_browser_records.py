@@ -1,7 +1,5 @@
 """The record table in Chromium, at desktop and phone size and for each role."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """In Chromium, green means that the name works, for every role."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

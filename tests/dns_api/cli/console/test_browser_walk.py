@@ -1,7 +1,5 @@
 """Every page in Chromium, for each role and on each screen: its words, its size and its buttons."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

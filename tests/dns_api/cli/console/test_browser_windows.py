@@ -1,7 +1,5 @@
 """What belongs to one window in Chromium: the result of its request, its unsaved input, and its session."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The cost of each field of the console's forms, and of the objects that a token can send through admission."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import partial

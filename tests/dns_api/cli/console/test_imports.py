@@ -1,7 +1,5 @@
 """No import keeps the console from serving other pages."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """The login of `dns-api up`: restarts, revocation and TLS."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Iterator

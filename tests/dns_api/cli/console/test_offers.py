@@ -1,7 +1,5 @@
 """Every link and button that a role is offered leads to a page that the role can use."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import re

@@ -1,7 +1,5 @@
 """The buttons for the commands in a message, and the pages that they open."""
 
-from __future__ import annotations
-
 import pytest
 from yarl import URL
 

@@ -1,7 +1,5 @@
 """What each role can do on every page, for named tokens and for the users of a proxy."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Mapping

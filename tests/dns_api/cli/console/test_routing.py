@@ -1,7 +1,5 @@
 """The routing fields of the record form."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.cli.console.routing import routing_form

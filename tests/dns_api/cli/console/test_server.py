@@ -1,7 +1,5 @@
 """The console's security, permissions and life cycle, without a browser."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

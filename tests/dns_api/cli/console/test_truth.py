@@ -1,7 +1,5 @@
 """Every page gives every role a status that agrees with the name server's answer."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import json

@@ -1,7 +1,5 @@
 """The errors and results of the console's forms are sentences about DNS."""
 
-from __future__ import annotations
-
 import html
 import re
 

@@ -1,7 +1,5 @@
 """A shared zone with a healthy, a broken, a held and an unhealthy record, and a token for each role."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -1,7 +1,5 @@
 """Several windows and users in one Chromium."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack

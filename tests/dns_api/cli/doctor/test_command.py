@@ -1,7 +1,5 @@
 """End-to-end tests for `dns-api doctor`."""
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests for `dns-api apply`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

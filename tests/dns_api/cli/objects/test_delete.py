@@ -1,7 +1,5 @@
 """Tests for `dns-api delete`."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for `dns-api describe`."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the order and the rows of Events."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from dns_api.cli.objects.events import event_row, sort_events

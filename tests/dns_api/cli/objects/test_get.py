@@ -1,7 +1,5 @@
 """Tests for `dns-api get`."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

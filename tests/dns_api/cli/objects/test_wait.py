@@ -1,7 +1,5 @@
 """Tests for `dns-api wait`."""
 
-from __future__ import annotations
-
 import signal
 from typing import Any
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Tests for `dns-api ownership` with master files and a BIND server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """End-to-end tests for `dns-api plan`."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import json

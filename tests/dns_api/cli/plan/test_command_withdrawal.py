@@ -1,7 +1,5 @@
 """Tests for RecordWithdrawals in `dns-api plan`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

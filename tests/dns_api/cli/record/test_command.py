@@ -1,7 +1,5 @@
 """Tests for `dns-api record` and the commands that create, sign and delete zones."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from concurrent.futures import ThreadPoolExecutor, wait

@@ -1,7 +1,5 @@
 """Tests for aliases, comments, DNS-SD names and warnings in the record commands."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

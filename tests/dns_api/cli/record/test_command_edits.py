@@ -1,7 +1,5 @@
 """Disabling, finding, renumbering and pasting records, confirmed with DNS queries."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

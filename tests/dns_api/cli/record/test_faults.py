@@ -1,7 +1,5 @@
 """Lists call a record Live only if it works, and give the same advice as doctor and trace."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The configuration file of `dns-api up`, its reload, and what is said about features that are off."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 from pathlib import Path

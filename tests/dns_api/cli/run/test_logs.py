@@ -1,7 +1,5 @@
 """Tests for the logging setup."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Subprocess tests for `dns-api manager`."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

@@ -1,7 +1,5 @@
 """Tests for the generated provider flags."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

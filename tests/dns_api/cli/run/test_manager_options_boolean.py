@@ -1,7 +1,5 @@
 """Tests for the manager's `--flag=true` and `--flag=false` syntax."""
 
-from __future__ import annotations
-
 import pytest
 from typer.core import TyperCommand, TyperOption
 

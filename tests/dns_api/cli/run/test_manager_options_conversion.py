@@ -1,7 +1,5 @@
 """Tests for the flags that enable endpoint conversion APIs."""
 
-from __future__ import annotations
-
 import pytest
 import typer
 from typer.testing import CliRunner

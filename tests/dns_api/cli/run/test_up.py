@@ -1,7 +1,5 @@
 """Subprocess tests for `dns-api up`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

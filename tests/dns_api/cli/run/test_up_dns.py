@@ -1,7 +1,5 @@
 """The names and addresses of the server groups of `dns-api up`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Attacks on a running `dns-api up` by local users and by web pages in Chromium."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -99,7 +97,8 @@ async def test_a_web_page_cannot_create_a_zone(product: Product, page: Page) -> 
         rest = RestClient(session, product.api_url)
         assert (await rest.get(ZONES)).ok()["items"] == []
         (await rest.post(ZONES, manifest, dryRun="All")).ok()
-    assert await asyncio.wait_for(statuses.get(), TIMEOUT_S) == 403
+    async with asyncio.timeout(TIMEOUT_S):
+        assert await statuses.get() == 403
 
 
 @pytest.mark.slow

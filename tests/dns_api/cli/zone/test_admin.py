@@ -1,7 +1,5 @@
 """Running a zone from the command line alone, confirmed with DNS queries."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

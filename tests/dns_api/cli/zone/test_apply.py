@@ -1,7 +1,5 @@
 """Tests for `dns-api zone import --apply`, and for plans that involve a name server's address."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 
@@ -14,7 +12,7 @@ from tests.support.objects import record_set, to_yaml, zone_class
 
 pytestmark = pytest.mark.slow
 
-Import = Callable[..., Result]
+type Import = Callable[..., Result]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """An export keeps disabled record sets in comments, and an import restores them as disabled."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

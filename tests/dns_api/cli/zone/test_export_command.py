@@ -1,7 +1,5 @@
 """Tests for `dns-api zone export`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for `dns-api zone import`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

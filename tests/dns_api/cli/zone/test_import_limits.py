@@ -1,7 +1,5 @@
 """The budgets of zone files and imports in docs/reference/limits.md, each tried under a cap on memory and CPU time."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Deleting and moving a zone that was imported from a primary server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from dataclasses import dataclass

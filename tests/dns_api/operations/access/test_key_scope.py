@@ -1,7 +1,5 @@
 """The names and types of an update key, as people type them."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.access.key_scope import parse_key_names, parse_key_types

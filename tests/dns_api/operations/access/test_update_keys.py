@@ -1,7 +1,5 @@
 """Update keys that would silently cover the wrong names."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.access.key_formats import require_kea_reverse_zone

@@ -1,7 +1,5 @@
 """The objects of a backup from which a test restores one zone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from dns_api.operations.backup.archive import RESOURCES, Objects

@@ -1,7 +1,5 @@
 """A provider's registration is all that `dns-api backup` needs to save its identities."""
 
-from __future__ import annotations
-
 import runpy
 from dataclasses import replace
 from pathlib import Path

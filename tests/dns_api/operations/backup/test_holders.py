@@ -1,7 +1,5 @@
 """Who holds each name and domain after a restore."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest
@@ -22,7 +20,7 @@ from lib.kube.objects import ObjectKey
 from tests.dns_api.operations.backup.backup_objects import KEY, objects
 from tests.support.objects import manifest, zone
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 SOURCE = {MANAGED_BY_LABEL: ENDPOINT_MANAGER}
 SHOPS = ObjectKey("shop", "www-A")
 

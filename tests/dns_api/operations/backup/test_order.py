@@ -1,7 +1,5 @@
 """A restore creates possible rivals one after another, and other RecordSets together."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES

@@ -1,7 +1,5 @@
 """A restore of one zone selects what the zone needs, and nothing that another zone uses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The preview of a change reads only the RecordSets that matter."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

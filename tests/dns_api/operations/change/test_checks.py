@@ -4,8 +4,6 @@
 to. The tests are generated from the two tables.
 """
 
-from __future__ import annotations
-
 import asyncio
 import html
 import json

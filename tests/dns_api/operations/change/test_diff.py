@@ -1,7 +1,5 @@
 """How a plan shows a comment that the provider stores too."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.change.diff import compare_changes, format_rows

@@ -1,7 +1,5 @@
 """Parsing and planning of zone settings, without a server."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`zone history` and `zone rollback`."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 from unittest.mock import AsyncMock

@@ -1,14 +1,12 @@
 """The same A records as a whole zone in every import format."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 import yaml
 
-Hosts = Mapping[str, list[str]]
+type Hosts = Mapping[str, list[str]]
 """The addresses of each relative name."""
 
 _SOA: Final = "ns.example.net. admin.example.net. 1 7200 900 1209600 60"

@@ -1,7 +1,5 @@
 """`zone import --apply`: the plan for the records and the ZoneClass, and the flags."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import dropwhile
 from pathlib import Path

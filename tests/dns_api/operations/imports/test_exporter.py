@@ -1,7 +1,5 @@
 """Exporting a zone from its manifests, and the round trip with an import."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Importing lines without an SOA record into a zone that has records."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.imports.apply import ImportOptions, ProposedImport, propose_import

@@ -1,7 +1,5 @@
 """Converting a zone file to manifests."""
 
-from __future__ import annotations
-
 from controllers.providers.shared.source_zone import SkipReason
 from dns_api.operations.imports.importer import ZoneImport, import_zone
 from lib.zonemodel.zonefile.codec import read_zone_file

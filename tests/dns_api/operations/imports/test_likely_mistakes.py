@@ -1,7 +1,5 @@
 """Imports that would silently do the wrong thing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Cloudflare's settings in exports, and in imports over existing records."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """An import deletes only what it knows that the source no longer has."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

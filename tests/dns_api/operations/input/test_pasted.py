@@ -1,7 +1,5 @@
 """Values as people paste them, and the errors about values and routing."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.cli.console.routing import read_routing_form, routing_form

@@ -1,7 +1,5 @@
 """Health checks, weights and routing policies in the record commands, the console's form, verify and import."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

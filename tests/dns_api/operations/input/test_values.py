@@ -1,7 +1,5 @@
 """Domains, TTLs and text as people type and read them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

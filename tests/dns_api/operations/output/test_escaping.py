@@ -1,7 +1,5 @@
 """Escaping control characters for the terminal."""
 
-from __future__ import annotations
-
 import json
 
 from hypothesis import given

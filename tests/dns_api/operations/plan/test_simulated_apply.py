@@ -1,7 +1,5 @@
 """Unit tests for the apply simulation behind `dns-api plan`."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for evaluating status conditions against wait goals."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

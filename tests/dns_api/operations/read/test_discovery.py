@@ -1,7 +1,5 @@
 """Tests for resolving resource type arguments."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import pytest

@@ -1,7 +1,5 @@
 """`dns-api doctor` must not endanger a manager whose memory limit it shares."""
 
-from __future__ import annotations
-
 import tracemalloc
 from pathlib import Path
 from unittest.mock import AsyncMock

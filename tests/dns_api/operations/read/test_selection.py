@@ -1,7 +1,5 @@
 """Which selections the API server applies completely, so that a reader need not check each object again."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.group import ZONES

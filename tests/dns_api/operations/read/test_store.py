@@ -1,7 +1,5 @@
 """What commands read from a RecordSet, also from one that is malformed or only partly visible."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The owner IDs that commands choose."""
 
-from __future__ import annotations
-
 import re
 
 from controllers.api.group import NAMESPACES

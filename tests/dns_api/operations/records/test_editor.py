@@ -1,7 +1,5 @@
 """Choosing a zone and editing its records, without an API server."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

@@ -1,7 +1,5 @@
 """Aliases, comments, DNS-SD names and warnings in the record editor."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.change.occlusion import ZoneAfterChanges

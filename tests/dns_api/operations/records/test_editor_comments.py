@@ -1,7 +1,5 @@
 """The comments that the record editor publishes at a provider."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.traits import traits_of

@@ -1,7 +1,5 @@
 """Edits of records that Cloudflare proxies, or that have an automatic TTL."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.change.proxy_warnings import find_proxy_warnings

@@ -1,7 +1,5 @@
 """Which files of a directory a sync reads, skips and refuses."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.output.errors import CommandError

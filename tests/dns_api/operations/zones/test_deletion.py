@@ -1,7 +1,5 @@
 """`zone delete`, `undelete`, `evict` and `confirm`: what they remove, and what they must leave."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

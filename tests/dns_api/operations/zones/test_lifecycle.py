@@ -1,7 +1,5 @@
 """`zone create` and `zone list`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

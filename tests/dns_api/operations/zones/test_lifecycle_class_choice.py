@@ -1,7 +1,5 @@
 """How `zone create` and `zone import --apply` choose or build a ZoneClass."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

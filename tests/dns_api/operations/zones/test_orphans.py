@@ -1,7 +1,5 @@
 """What commands, doctor and the console show of a Zone's `status.ownership`."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.cli.console.cluster import _find_zone_problems

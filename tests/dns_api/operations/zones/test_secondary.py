@@ -1,7 +1,5 @@
 """The primaries and the TSIG key of a secondary zone, and its conversion to a primary zone."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

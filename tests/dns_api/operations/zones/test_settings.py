@@ -1,7 +1,5 @@
 """`zone show`, `set`, `sources` and `include`, and the commands for DNSSEC keys."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

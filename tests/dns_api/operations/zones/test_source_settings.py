@@ -1,7 +1,5 @@
 """The text form of source selectors."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.zones.source_settings import build_sources_patch, format_source_selector, parse_source_selector

@@ -1,7 +1,5 @@
 """Which of a server's records count as the content of a moving zone."""
 
-from __future__ import annotations
-
 import dns.rdata
 
 from controllers.providers.shared.lifecycle.rrset import RRset

@@ -1,7 +1,5 @@
 """Whose each record set in a listing is."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.imports.formats.master_file import read_pasted_text

@@ -1,7 +1,5 @@
 """Hypothesis strategies and helpers that corrupt requests and manifests."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Build objects of the built-in kinds, and write them to an API server's state without HTTP."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -19,7 +17,7 @@ from dns_api.standalone.status import ApiError
 from dns_api.standalone.store.store import Store
 from tests.dns_api.standalone.widget import Widgets, config_map
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 VERSION = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
 
 

@@ -1,7 +1,5 @@
 """Tests for in-process admission webhooks."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 
@@ -11,7 +9,7 @@ from dns_api.standalone.apiserver.server import ApiServer
 from tests.dns_api.standalone.rest_client import JSON_PATCH, RestClient
 from tests.dns_api.standalone.widget import NAMESPACES, Widgets
 
-Review = dict[str, Any]
+type Review = dict[str, Any]
 NAME = "widgets.example.com"
 
 

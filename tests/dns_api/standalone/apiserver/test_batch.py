@@ -1,7 +1,5 @@
 """A write in a batch ends as the same write does alone."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Sequence
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Tests for YAML request body decoding."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.standalone.apiserver.decoding import decode_yaml

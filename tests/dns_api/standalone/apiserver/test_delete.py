@@ -1,7 +1,5 @@
 """Tests for the delete and deletecollection verbs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The in-process transport. tests/lib/kube/test_embedded_api.py also runs the client's tests over it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """What the credential of a name server allows, and the commands that issue it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The response to every kind of write tells `lib.kube.own_writes` which event to wait for, on either API server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable
 from contextlib import aclosing
@@ -41,7 +39,8 @@ class GatedClient(Client):
             await write
             was_unseen = not writes.is_cached
             self.gate.set()
-            await asyncio.wait_for(own_writes.wait_until_cached(), 60)
+            async with asyncio.timeout(60):
+                await own_writes.wait_until_cached()
         return was_unseen
 
 

@@ -1,7 +1,5 @@
 """Paths, query parameters and media types, without a server."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from dataclasses import replace

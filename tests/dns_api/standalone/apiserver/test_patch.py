@@ -1,7 +1,5 @@
 """HTTP tests for the patch verb."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

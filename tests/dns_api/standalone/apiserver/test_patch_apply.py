@@ -1,7 +1,5 @@
 """HTTP tests for server-side apply."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Requests and cleanup events in less common states, without a listener or running controllers."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from dataclasses import replace

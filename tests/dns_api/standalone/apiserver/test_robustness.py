@@ -1,7 +1,5 @@
 """Fuzz tests that check that malformed requests do not cause internal errors or modify stored objects."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

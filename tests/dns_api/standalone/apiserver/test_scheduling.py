@@ -1,7 +1,5 @@
 """Tests that expensive requests do not block the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import threading

@@ -1,7 +1,5 @@
 """TLS, authentication and file permissions of the embedded API."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat

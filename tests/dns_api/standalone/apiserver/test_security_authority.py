@@ -1,7 +1,5 @@
 """The certificate authority in a data directory that is incomplete, inconsistent or full."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Tests for API server startup, shutdown and recovery."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import resource

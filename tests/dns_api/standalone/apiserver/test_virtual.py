@@ -1,7 +1,5 @@
 """Tests for virtual resources, which are computed on create and never stored."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the create verb."""
 
-from __future__ import annotations
-
 import base64
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """Schemas, write helpers and Hypothesis strategies for field ownership tests."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Unit tests for server-side apply."""
 
-from __future__ import annotations
-
 import copy
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that small changes to large objects do little work."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

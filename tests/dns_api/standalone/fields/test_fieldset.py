@@ -1,7 +1,5 @@
 """Property tests that compare FieldSet operations with Python sets."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Field ownership of old objects with duplicate keys, changed types and damaged managedFields."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest.mock import MagicMock

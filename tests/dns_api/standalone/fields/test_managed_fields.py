@@ -1,7 +1,5 @@
 """Tests for managedFields tracking on create and update."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 from unittest.mock import patch

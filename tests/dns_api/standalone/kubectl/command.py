@@ -1,7 +1,5 @@
 """Subprocess helpers for kubectl and Helm."""
 
-from __future__ import annotations
-
 import json
 import os
 import selectors

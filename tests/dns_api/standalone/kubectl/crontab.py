@@ -1,7 +1,5 @@
 """The CronTab CRD used by the kubectl and Helm tests."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

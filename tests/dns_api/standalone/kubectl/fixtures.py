@@ -3,8 +3,6 @@
 Set KUBE_TARGET=/path/to/kubeconfig to check the tests against another API server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

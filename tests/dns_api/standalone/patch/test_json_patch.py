@@ -1,7 +1,5 @@
 """Tests for JSON Patch (RFC 6902) and kube-apiserver's deviations from it."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

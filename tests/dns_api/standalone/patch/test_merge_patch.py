@@ -1,7 +1,5 @@
 """Tests for JSON Merge Patch (RFC 7386)."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Strategic merge patch of built-in kinds."""
 
-from __future__ import annotations
-
 import copy
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Schema and object builders for validation tests."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping
 from typing import Any

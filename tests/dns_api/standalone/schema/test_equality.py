@@ -1,7 +1,5 @@
 """Tests for type-strict JSON equality."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

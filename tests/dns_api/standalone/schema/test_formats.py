@@ -1,7 +1,5 @@
 """Tests for OpenAPI string formats."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.standalone.schema.formats import matches_format

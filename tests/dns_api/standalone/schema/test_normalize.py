@@ -1,7 +1,5 @@
 """Pruning and defaulting."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for object validation and ratcheting."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Schema keywords and values that the product's own CRDs rarely have."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

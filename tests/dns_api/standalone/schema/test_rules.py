@@ -1,7 +1,5 @@
 """Tests for x-kubernetes-validations (CEL rules)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

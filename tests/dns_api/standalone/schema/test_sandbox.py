@@ -1,7 +1,5 @@
 """Tests for the CEL evaluation subprocess."""
 
-from __future__ import annotations
-
 import os
 import resource
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Tests against validation results recorded from kube-apiserver's libraries."""
 
-from __future__ import annotations
-
 import copy
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for history compaction, bookmarks and slow watchers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Unit tests for the object store."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing
@@ -194,7 +192,7 @@ async def test_flush_waits_for_pending_writes(tmp_path: Path) -> None:
 
 
 STEPS = st.lists(st.tuples(st.sampled_from(["put", "remove", "reopen"]), st.sampled_from("abc")), max_size=40)
-States = dict[int, dict[str, int]]
+type States = dict[int, dict[str, int]]
 """The expected counter value of each object, by resource version."""
 
 

@@ -1,7 +1,5 @@
 """Tests that writes are durable and atomic when the server is killed."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import signal
@@ -30,7 +28,8 @@ async def server(data_dir: Path) -> AsyncIterator[tuple[RestClient, asyncio.subp
     process = await asyncio.create_subprocess_exec(sys.executable, *arguments, stdout=asyncio.subprocess.PIPE)
     try:
         assert process.stdout is not None
-        url = (await asyncio.wait_for(process.stdout.readline(), TIMEOUT_S)).decode().strip()
+        async with asyncio.timeout(TIMEOUT_S):
+            url = (await process.stdout.readline()).decode().strip()
         async with authenticated_session(data_dir) as session:
             yield RestClient(session, url), process
     finally:

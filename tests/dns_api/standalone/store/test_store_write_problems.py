@@ -1,7 +1,5 @@
 """The store explains why it cannot write, and notices when it can again."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Which `dns-api up` a command uses, and which objects `--prune` deletes."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from unittest.mock import AsyncMock

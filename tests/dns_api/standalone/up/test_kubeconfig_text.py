@@ -1,7 +1,5 @@
 """Names in a generated kubeconfig stay text for kubectl."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.standalone.up.kubeconfig import format_kubeconfig

@@ -1,7 +1,5 @@
 """Tests for loading and applying manifests with `dns-api up -f`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What `dns-api up` prints, and the files and addresses that it hands to the user."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """The bounded decoders, compared with dnspython."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import dns.exception

@@ -1,7 +1,5 @@
 """Tests that record data which would take long to parse is rejected before the parser sees it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import dns.rdata

@@ -1,7 +1,5 @@
 """The reading of a TXT value that commands, the console and DNSEndpoints share."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

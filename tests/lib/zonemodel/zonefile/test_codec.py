@@ -1,7 +1,5 @@
 """Tests for master file parsing and formatting."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import dns.rdatatype

@@ -1,7 +1,5 @@
 """Durations that would be expensive to parse."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.zonemodel.zonefile.reader import ZoneFileError, ZoneReader

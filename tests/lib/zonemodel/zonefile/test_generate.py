@@ -1,7 +1,5 @@
 """Tests for the $GENERATE directive."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.zonemodel.name import to_wire

@@ -1,7 +1,5 @@
 """Tests that rare record types parse to the same RDATA as in BIND."""
 
-from __future__ import annotations
-
 import pytest
 
 from lib.zonemodel.zonefile.codec import format_zone_file, parse_zone_text

@@ -1,7 +1,5 @@
 """Tests for the on-disk snapshot cache."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

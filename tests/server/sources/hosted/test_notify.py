@@ -1,7 +1,5 @@
 """The relay of NOTIFY messages for hosted secondary zones."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

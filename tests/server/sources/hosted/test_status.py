@@ -1,7 +1,5 @@
 """Tests for the server's entries in HostedZone `status.servers`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for serving HostedZone objects and reporting their status."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests against the embedded API server, which confirm the behavior that other tests check with a fake."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any

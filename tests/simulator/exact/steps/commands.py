@@ -1,7 +1,5 @@
 """Commands that show a change before they make it, and commands that return to an earlier state."""
 
-from __future__ import annotations
-
 import json
 import re
 from copy import deepcopy
@@ -20,7 +18,7 @@ from tests.simulator.exact.steps import copies, records
 from tests.simulator.exact.tenancy import OWNER, Claim, Spec, Tenancy
 from tests.simulator.generated.dice import Dice
 
-Line = tuple[str, int, str, str]
+type Line = tuple[str, int, str, str]
 """The full name, TTL, type and value of a record."""
 
 _TYPES: Final = ("A", "AAAA", "CNAME", "TXT", "MX")

@@ -1,7 +1,5 @@
 """The ways to read a whole zone: a transfer, an export and the list of records."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import dns.dnssec

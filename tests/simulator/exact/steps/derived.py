@@ -1,7 +1,5 @@
 """Changes whose effect is in other records: overrides in a view, aliases, PTR records, delegations and routing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Namespaces compete for hostnames, while the zone is split and information about their sources goes missing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A zone that is in use: it has a quota, hand-made records and a second owner, and its cluster can be lost."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterator
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """The owner changes what others may do, and they try it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import Final

@@ -1,7 +1,5 @@
 """The provider has a will of its own, and other people write to it too."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import Final

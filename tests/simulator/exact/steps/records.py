@@ -1,7 +1,5 @@
 """All namespaces create, edit and delete RecordSets at the same few names."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

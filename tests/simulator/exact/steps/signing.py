@@ -1,7 +1,5 @@
 """Rollovers and changes of signing, with slow parents, slow secondaries, long TTLs and interruptions."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.simulator import faults

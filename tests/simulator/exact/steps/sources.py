@@ -1,7 +1,5 @@
 """Ingresses, Services and routes share a few hostnames."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

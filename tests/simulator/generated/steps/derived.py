@@ -1,7 +1,5 @@
 """Changes to one record that decide about others: glue, delegations by hand, and PTR records."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from tests.simulator.generated.dice import Dice

@@ -1,7 +1,5 @@
 """Faults. Most last beyond their step, so that the next steps meet them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.simulator import faults

@@ -1,7 +1,5 @@
 """Changes to single records, through every writer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final

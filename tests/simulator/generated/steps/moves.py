@@ -1,7 +1,5 @@
 """Moving a zone, by command or by manifest. Other steps happen while both places answer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial

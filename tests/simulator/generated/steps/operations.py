@@ -1,7 +1,5 @@
 """Commands that go back to an earlier state, and others that an administrator rarely runs."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Commands whose previews are compared with their outcome. The other steps supply the commands and update the model."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

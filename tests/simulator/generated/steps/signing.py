@@ -1,7 +1,5 @@
 """Key rollovers, and turning DNSSEC on and off."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -1,7 +1,5 @@
 """What tenants must not be able to do, and what a zone's owner can do to them."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The life of a zone, and the settings that connect it to others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -5,8 +5,6 @@ what the DNS service can delete separately. So `www A` with two addresses is one
 two units at Cloudflare. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

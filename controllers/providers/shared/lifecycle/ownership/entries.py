@@ -5,8 +5,6 @@ declares `www A 192.0.2.1`, and someone adds 192.0.2.9 by hand. No entry is writ
 cluster does not mistake that address for its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 

@@ -5,8 +5,6 @@ Orphans remain after a rebuild, a restore or a move. Suppose that a cluster is r
 is deleted only if a user confirms the removal, or if a new RecordSet replaces it, as a `www CNAME` of `shop` would.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ RecordSet, only the entry of `blue` is removed, and the record stays for `green`
 address in the same record set, the deletion removes 192.0.2.1 and leaves that address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -6,8 +6,6 @@ immediately. Their new entries stay *pending* in `SnapshotMemory`, and are writt
 first edit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -52,7 +50,7 @@ TURN_OFF: Final = (
 )
 PERMANENT_ERRORS: Final = (RejectedError, AmbiguousError, SnapshotTooLargeError, FormatError)
 
-Entries = frozenset[Entry]
+type Entries = frozenset[Entry]
 
 
 class Freshness(Enum):

@@ -6,8 +6,6 @@ recover the record. After the record changes are sent, `follow` writes any delay
 become due.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

@@ -1,7 +1,5 @@
 """What a Zone reports about frozen names, and how their confirmed deletion passes the change guard."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for replacing a Zone by another for the same domain, and for who may do so."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for writing a deletion and its replacement to the ZoneUnit together."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -3,8 +3,6 @@
 docs/development/cloud-fakes.md gives the source of each rule.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Error responses and injectable faults of the fake Cloudflare API."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -3,8 +3,6 @@
 docs/development/cloud-fakes.md gives the source of each further rule.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from ipaddress import AddressValueError, IPv4Address, IPv6Address, ip_address, ip_network
@@ -13,7 +11,7 @@ from typing import Any
 from lib.base.timestamp import utc_now
 from tests.controllers.providers.cloudflare.fake.errors import ADDRESS_OR_CNAME, CNAME, IDENTICAL, NS, ApiError
 
-Record = dict[str, Any]
+type Record = dict[str, Any]
 
 # The read-only `content` of the types that are written through `data`.
 CONTENT_FORMATS = {

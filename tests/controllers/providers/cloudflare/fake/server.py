@@ -1,7 +1,5 @@
 """HTTP server of the fake Cloudflare API. With `strict`, responses are validated against the SDK's models."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading

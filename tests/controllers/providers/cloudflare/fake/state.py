@@ -1,7 +1,5 @@
 """Accounts, tokens, zones and records of the fake. Operations that Cloudflare would reject raise ApiError."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any

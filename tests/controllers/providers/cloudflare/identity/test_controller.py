@@ -1,7 +1,5 @@
 """Tests for CloudflareIdentity readiness and token confidentiality."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from collections.abc import AsyncIterator, Callable
@@ -39,7 +37,7 @@ pytestmark = pytest.mark.slow
 
 CHECK_S = 2.0
 
-Mutation = Callable[[FakeCloudflare], object]
+type Mutation = Callable[[FakeCloudflare], object]
 
 
 async def until_ready(env: Harness, reason: str = "Ready") -> None:

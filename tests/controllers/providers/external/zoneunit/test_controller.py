@@ -1,7 +1,5 @@
 """Tests for deriving Zone and RecordSet status from probe rounds."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for aliases in hosted zones."""
 
-from __future__ import annotations
-
 from unittest.mock import AsyncMock
 
 import dns.message

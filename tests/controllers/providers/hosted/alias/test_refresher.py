@@ -1,7 +1,5 @@
 """Tests for where alias targets are looked up, who may publish the result, and whose lookups wait for whose."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace

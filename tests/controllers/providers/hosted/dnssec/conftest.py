@@ -1,7 +1,5 @@
 """Fixtures for key management on a simulated clock."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.controllers.providers.hosted.dnssec.rig import Rig

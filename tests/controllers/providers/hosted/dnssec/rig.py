@@ -1,7 +1,5 @@
 """A key manager with simulated Secrets, name servers, parent and clock."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from collections.abc import Hashable, Iterator

@@ -1,7 +1,5 @@
 """Sign a small zone, and validate the signatures with dnspython."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import dns.dnssec

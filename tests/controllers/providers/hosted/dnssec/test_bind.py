@@ -1,7 +1,5 @@
 """Key files in BIND format."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

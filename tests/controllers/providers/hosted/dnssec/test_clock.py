@@ -1,7 +1,5 @@
 """Signatures and waiting periods under a clock that jumps."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Signed zones whose inputs are stalled or out of date, on a clock that can skip ahead."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Keys and DS records of a domain that is signed in two server groups."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """The decisions of the key manager: when keys are made, kept, replaced and deleted."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """When a zone's first DS record is offered, and how signing ends if it never was."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import dns.rcode

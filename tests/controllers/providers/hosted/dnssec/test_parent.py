@@ -1,7 +1,5 @@
 """Which answers count as evidence of the parent's DS records."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest.mock import AsyncMock, Mock

@@ -1,7 +1,5 @@
 """The key life cycle and its stored form, on a simulated clock."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

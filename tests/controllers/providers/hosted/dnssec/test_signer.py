@@ -1,7 +1,5 @@
 """Incremental signing, checked with dnspython's validator."""
 
-from __future__ import annotations
-
 import random
 import threading
 from dataclasses import replace

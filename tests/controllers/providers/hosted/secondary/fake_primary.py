@@ -1,7 +1,5 @@
 """A scriptable TCP primary that can send invalid transfers."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Callable, Sequence
@@ -15,7 +13,7 @@ from tests.support.name_servers import HOST
 
 ZONE = "edit.test"
 
-Script = Callable[[dns.message.Message], Sequence[bytes]]
+type Script = Callable[[dns.message.Message], Sequence[bytes]]
 """A function that maps a request to its response messages."""
 
 

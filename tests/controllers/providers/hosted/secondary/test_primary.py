@@ -1,7 +1,5 @@
 """What the manager accepts from a primary that sends unusual or invalid responses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

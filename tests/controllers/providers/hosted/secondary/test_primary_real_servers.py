@@ -1,7 +1,5 @@
 """Interoperability with NSD, Knot, BIND and dns-api as primaries, using AXFR, IXFR, NOTIFY and TSIG."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 
@@ -64,7 +62,8 @@ async def test_copy_follows_a_third_party_primary(kind: str, tmp_path: Path) -> 
             zone.write(daemon.zone_file)
             notified.clear()
             daemon.reload()
-            await asyncio.wait_for(notified.wait(), TIMEOUT_S)
+            async with asyncio.timeout(TIMEOUT_S):
+                await notified.wait()
             await wait_for_serial(daemon.port, ZONE, zone.serial)
             assert await primary.query_serial() == zone.serial
             copy = await apply_ixfr(primary, copy)

@@ -1,7 +1,5 @@
 """Transfers from a primary, the refresh rules, and what a secondary or catalog zone publishes."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -175,7 +173,7 @@ def test_diffs_cannot_grow_a_zone_beyond_the_limits(limit: str, value: int, monk
         receive((soa(2), soa(1), soa(2), WWW, soa(2)), base)
 
 
-Edit = Callable[[dns.message.Message, int], object]
+type Edit = Callable[[dns.message.Message, int], object]
 
 
 @asynccontextmanager

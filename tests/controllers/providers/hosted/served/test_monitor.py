@@ -1,7 +1,5 @@
 """Checks of what the name servers answer."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Tests for the hosted ZoneClass controller."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for selecting the content of a snapshot."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

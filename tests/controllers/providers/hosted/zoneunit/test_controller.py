@@ -1,7 +1,5 @@
 """Tests for publishing ZoneUnits and reporting their rollout."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from time import monotonic
 

@@ -1,7 +1,5 @@
 """Tests that the published records stay signed when new content cannot be published."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from datetime import timedelta

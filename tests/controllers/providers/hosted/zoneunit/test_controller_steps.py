@@ -1,7 +1,5 @@
 """When the ZoneUnit reconciler renews signatures and adds its finalizer, checked one call at a time."""
 
-from __future__ import annotations
-
 import asyncio
 from math import inf
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """How catalog and secondary zones are selected, published and converted."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock

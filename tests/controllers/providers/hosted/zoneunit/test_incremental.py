@@ -1,7 +1,5 @@
 """Differential tests: the incremental content, layout and status of a zone must equal those built from scratch."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests for zones with several snapshot pages or ZoneUnit parts."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

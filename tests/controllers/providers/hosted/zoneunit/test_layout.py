@@ -1,7 +1,5 @@
 """Tests for splitting snapshots into pages."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from dataclasses import replace

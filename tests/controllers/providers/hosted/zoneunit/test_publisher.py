@@ -1,7 +1,5 @@
 """Tests for the writes, serials and recovery of the snapshot publisher."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

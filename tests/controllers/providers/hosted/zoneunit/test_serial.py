@@ -1,7 +1,5 @@
 """Tests for SOA serial allocation."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which name servers count as stale, and what the rollout status makes of them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION

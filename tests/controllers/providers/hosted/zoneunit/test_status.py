@@ -1,7 +1,5 @@
 """Tests for snapshot history and rollout status."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.hosted.zoneunit.publisher import UNKNOWN_CONTENT, PublishResult

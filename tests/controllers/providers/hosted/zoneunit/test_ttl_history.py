@@ -1,7 +1,5 @@
 """Tests for the TTL history that is stored on a hosted zone's manifest."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

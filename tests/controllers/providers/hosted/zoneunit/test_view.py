@@ -1,7 +1,5 @@
 """Tests for deciding whether to publish a zone, including domain conflicts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

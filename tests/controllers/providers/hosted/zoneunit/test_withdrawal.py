@@ -1,7 +1,5 @@
 """Tests for verifying withdrawals in hosted zones."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests for looking up an address in a published snapshot."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Error responses and injectable faults of the fake AWS services."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Access keys, roles and the STS operations of the fake."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

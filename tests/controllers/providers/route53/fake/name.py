@@ -1,7 +1,5 @@
 """Domain name parsing and escaping, following "DNS domain name format" in the Route 53 Developer Guide."""
 
-from __future__ import annotations
-
 from tests.controllers.providers.route53.fake.errors import AwsError
 
 Labels = tuple[bytes, ...]

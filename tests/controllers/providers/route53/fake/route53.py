@@ -1,7 +1,5 @@
 """The Route 53 operations of the fake."""
 
-from __future__ import annotations
-
 import string
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -25,7 +23,7 @@ MAX_ID_CHARS = 32
 MAX_TAGS_PER_CALL = 10
 MAX_TAGS = 50
 
-Body = dict[str, Any]
+type Body = dict[str, Any]
 
 
 @dataclass(slots=True)

@@ -1,7 +1,5 @@
 """HTTP server for the fake Route 53 and STS, with request recording and fault injection."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading

@@ -1,7 +1,5 @@
 """Record value validation with Route 53's error messages. Types that the provider lacks are not validated."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from ipaddress import AddressValueError, IPv4Address, IPv6Address

@@ -1,7 +1,5 @@
 """Conversion between AWS XML documents and Python values."""
 
-from __future__ import annotations
-
 from typing import Any
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape

@@ -3,8 +3,6 @@
 docs/development/cloud-fakes.md gives the source of each rule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
@@ -36,8 +34,8 @@ MAX_VALUE_CHARS = 4000
 MAX_BATCH_CHARS = 32000
 NAME_SERVERS = ("ns-1.awsdns-00.com", "ns-514.awsdns-00.net", "ns-1025.awsdns-00.org", "ns-1537.awsdns-00.co.uk")
 
-RecordKey = tuple[Labels, str, str]
-Wire = dict[str, Any]
+type RecordKey = tuple[Labels, str, str]
+type Wire = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)

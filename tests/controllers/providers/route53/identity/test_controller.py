@@ -1,7 +1,5 @@
 """Tests for Route53Identity validation and credential checks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path

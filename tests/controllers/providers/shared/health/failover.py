@@ -1,7 +1,5 @@
 """Build a ZoneUnit item with a health check, and read its Healthy condition."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.condition import find_condition

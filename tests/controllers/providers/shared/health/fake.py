@@ -1,7 +1,5 @@
 """A health monitor whose checks are scripted and run on demand."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Single checks against servers on loopback, and the addresses that they may reach."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ssl

@@ -1,7 +1,5 @@
 """Thresholds, shared targets and the limit per namespace."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

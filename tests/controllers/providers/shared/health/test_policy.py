@@ -1,7 +1,5 @@
 """Validation of `options.routing`, and the values and members that a health state selects."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """An outage of the manager's network changes no answer, in whatever order the checks notice its start and its end."""
 
-from __future__ import annotations
-
 from itertools import permutations, product
 
 import pytest

@@ -1,7 +1,5 @@
 """Failover through the lifecycle, with a codec that knows nothing about health checks."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import MagicMock
 

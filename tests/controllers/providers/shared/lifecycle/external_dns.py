@@ -1,7 +1,5 @@
 """Set up a fake zone that contains the TXT registry of external-dns, and import that registry."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
@@ -10,7 +8,7 @@ from tests.controllers.providers.shared.lifecycle.harness import Cluster
 from tests.controllers.providers.shared.lifecycle.tracked_zone import TRACKED, run_for
 
 WWW = Record("www")
-Mode = dict[str, str]
+type Mode = dict[str, str]
 in_both_modes = pytest.mark.parametrize("mode", [TRACKED, {}], ids=["tracked", "untracked"])
 
 

@@ -1,7 +1,5 @@
 """A minimal codec and an in-memory DNS service, in which every record has its own ID."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Runs `Lifecycle.reconcile` for one ZoneUnit against a FakeService, without an API server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Mapping, Sequence
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Builders for the items and RRsets of the codec for whole record sets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from controllers.api.zone_unit import UnitRecordSet

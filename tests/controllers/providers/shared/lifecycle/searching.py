@@ -1,7 +1,5 @@
 """A fake DNS service that can read single names, and a cluster that uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

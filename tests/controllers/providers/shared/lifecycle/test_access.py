@@ -1,7 +1,5 @@
 """Tests for the deletion rule: what proceeds when the ZoneClass or identity is deleted or unusable."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

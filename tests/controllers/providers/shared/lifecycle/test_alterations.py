@@ -1,7 +1,5 @@
 """Tests for a service that accepts a record set, but stores it with another TTL or in another form."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the delays between the attempts of a rejected change."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.api.condition import Reason, condition_false

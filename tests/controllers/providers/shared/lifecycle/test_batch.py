@@ -1,7 +1,5 @@
 """Tests for packing changes into batches and isolating those that are rejected."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 

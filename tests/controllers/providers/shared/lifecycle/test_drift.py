@@ -1,7 +1,5 @@
 """Drift checks give way to edits, but not forever."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.shared.lifecycle.drift import DriftCheck, DriftPacer

@@ -1,7 +1,5 @@
 """Tests for the gate that keeps a tenant's new records away from hostnames that someone else holds."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for takeovers, releases and leftovers. tests/simulation/test_takeover.py has the whole table at each provider."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for the members of routing policies. They use the codec of Route 53, because the fake has no policies."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the rules that decide which records a RecordSet owns, adopts and deletes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

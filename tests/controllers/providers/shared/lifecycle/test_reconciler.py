@@ -1,7 +1,5 @@
 """Tests for when a zone is reconciled, and when it is left alone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

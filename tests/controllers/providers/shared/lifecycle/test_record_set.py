@@ -1,7 +1,5 @@
 """Tests for the conditions, Events and saved state that a sync of the records produces."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests for deleting the registry entries of imported hostnames that are gone."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from types import SimpleNamespace

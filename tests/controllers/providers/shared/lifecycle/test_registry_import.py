@@ -1,7 +1,5 @@
 """The import of external-dns's registry, with and without ownership tracking."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The codec for whole record sets, and the lifecycle steps that only some backends use."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Which edits read only their own names, and which need the whole zone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

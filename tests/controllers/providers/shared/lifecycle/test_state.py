@@ -1,7 +1,5 @@
 """Tests for the persisted state and its default format."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 from datetime import timedelta

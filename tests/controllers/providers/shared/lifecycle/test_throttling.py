@@ -1,7 +1,5 @@
 """Tests for repeating a throttled request."""
 
-from __future__ import annotations
-
 from unittest.mock import AsyncMock
 
 import pytest

@@ -1,7 +1,5 @@
 """Every interleaving of two owners of one name, with any number of crashes. See `two_owners.py`."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.controllers.providers.shared.lifecycle.two_owners import Search

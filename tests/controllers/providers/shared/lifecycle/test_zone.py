@@ -1,7 +1,5 @@
 """Tests for creating, adopting, caching and deleting a zone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Set up, inspect and damage a fake zone that has ownership tracking."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

@@ -8,8 +8,6 @@ One assumption is about time: a sync that has read the entries ends before anoth
 the zone again. The wait between those two is `Intervals.change_poll_s`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The cheap test that decides whether an edit of records needs a prediction."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """Which checks `doctor` runs."""
 
-from __future__ import annotations
-
 from dns_api.operations.diagnose.doctor.checks import build_checks, run_check
 from dns_api.operations.diagnose.doctor.report import is_healthy
 from dns_api.operations.read.reader import Reader

@@ -1,7 +1,5 @@
 """Tests for the webhook checks in `dns-api doctor`."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -28,7 +26,7 @@ SECRETS = "/api/v1/secrets"
 DEPLOYMENTS = "/apis/apps/v1/deployments"
 NOW = datetime.now(UTC)
 AUTHORITY = CertificateAuthority()
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 
 def b64(pem: bytes) -> str:

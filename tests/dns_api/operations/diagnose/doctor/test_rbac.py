@@ -1,7 +1,5 @@
 """Tests that the RBAC check agrees with the roles in the Helm chart."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Doctor's check of the name servers' Services."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Doctor's check that each server group has ready name servers on several nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

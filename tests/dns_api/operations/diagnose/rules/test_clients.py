@@ -1,7 +1,5 @@
 """Tests for the rules about resolvers. tests/interop/check_forwarders.py applies the advice to real ones."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the rules about zones, and for how doctor weighs their findings."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The settings, registry and values of `dns-api migrate external-dns`. tests/simulation runs the whole command."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 from pathlib import Path

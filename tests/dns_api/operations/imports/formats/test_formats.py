@@ -1,7 +1,5 @@
 """Tests for the file formats of `dns-api zone import`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

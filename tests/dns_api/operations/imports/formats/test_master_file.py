@@ -1,7 +1,5 @@
 """Tests for the lines of a master file that have no standard record type."""
 
-from __future__ import annotations
-
 import pytest
 
 from controllers.providers.shared.source_zone import SkipReason, SourceZone

@@ -1,7 +1,5 @@
 """Files from cli53, octoDNS's automatic PTR records, and encodings other than plain UTF-8."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A file with several mistakes gets one error that has them all."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.imports.formats.master_file import read_pasted_text

@@ -1,7 +1,5 @@
 """Zone files mean what they meant to the server that wrote them, and other formats are named."""
 
-from __future__ import annotations
-
 import io
 from pathlib import Path
 

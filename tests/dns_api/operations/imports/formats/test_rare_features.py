@@ -1,7 +1,5 @@
 """Less common features of the formats that `zone import` reads, and what `zone export` cannot write."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import replace

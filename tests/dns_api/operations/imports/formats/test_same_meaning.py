@@ -1,7 +1,5 @@
 """One zone with Cloudflare's settings, written in each format that can express it, must give the same plan."""
 
-from __future__ import annotations
-
 import json
 import pkgutil
 from collections.abc import Callable, Sequence
@@ -97,7 +95,7 @@ def from_dnscontrol(zone: Sequence[Line], directory: Path) -> SourceZone:
     return read(directory / "ir.json", json.dumps({"domains": [{"name": "t.example", "records": records}]}))
 
 
-Reader = Callable[[Sequence[Line], Path], SourceZone]
+type Reader = Callable[[Sequence[Line], Path], SourceZone]
 READERS: dict[str, Reader] = {
     "controllers.providers.cloudflare.live_zone": from_api,
     "dns_api.operations.imports.formats.master_file": from_export,

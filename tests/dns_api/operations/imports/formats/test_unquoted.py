@@ -1,7 +1,5 @@
 """Pasted mail policies that lack their quotes."""
 
-from __future__ import annotations
-
 import pytest
 
 from dns_api.operations.imports.formats.master_file import read_pasted_text

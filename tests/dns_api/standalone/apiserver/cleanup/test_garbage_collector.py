@@ -1,7 +1,5 @@
 """Tests for garbage collection and propagation policies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.dns_api.standalone.rest_client import Response, RestClient

@@ -1,7 +1,5 @@
 """Tests for Namespace validation and deletion."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The cleanup controllers check an object again before they delete anything."""
 
-from __future__ import annotations
-
 import asyncio
 from copy import deepcopy
 from dataclasses import replace

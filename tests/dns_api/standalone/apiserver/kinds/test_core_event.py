@@ -1,7 +1,5 @@
 """Tests for Events in the core and events.k8s.io API groups."""
 
-from __future__ import annotations
-
 from tests.dns_api.standalone.apiserver.objects import core_event, newer_event
 from tests.dns_api.standalone.rest_client import RestClient
 from tests.dns_api.standalone.widget import NAMESPACES

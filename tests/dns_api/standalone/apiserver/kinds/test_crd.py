@@ -1,7 +1,5 @@
 """Tests for CRD validation, serving and deletion."""
 
-from __future__ import annotations
-
 import copy
 import secrets
 from collections.abc import AsyncIterator

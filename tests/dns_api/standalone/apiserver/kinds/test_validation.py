@@ -1,7 +1,5 @@
 """Field validation of the built-in kinds, without HTTP."""
 
-from __future__ import annotations
-
 from contextlib import aclosing
 from dataclasses import replace
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The control plane does not trust what its name server process sends."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import socket
@@ -24,6 +22,7 @@ async def test_invalid_message_ends_the_connection(sent: bytes) -> None:
         channel = Channel(*await asyncio.open_connection(sock=ours), is_parent=True)
         call = asyncio.create_task(channel.call("reload"))
         theirs.sendall(sent)
-        await asyncio.wait_for(channel.run({}), TIMEOUT_S)
+        async with asyncio.timeout(TIMEOUT_S):
+            await channel.run({})
         with pytest.raises(CallError):
             await call

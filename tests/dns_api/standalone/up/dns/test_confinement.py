@@ -1,7 +1,5 @@
 """What code in the name server process of `dns-api up` can do to the rest of the machine."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

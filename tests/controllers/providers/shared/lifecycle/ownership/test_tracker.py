@@ -1,7 +1,5 @@
 """Tests for checking changes against the zone's ownership records, and for keeping those records up to date."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Any, cast
 from unittest.mock import AsyncMock, patch

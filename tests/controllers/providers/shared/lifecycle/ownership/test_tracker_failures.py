@@ -1,7 +1,5 @@
 """Tests for ownership tracking together with partial listings, health checks and failures, and for what it costs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
