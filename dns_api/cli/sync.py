@@ -76,7 +76,7 @@ class SyncFlags:
     )
     output: Annotated[
         SyncFormat,
-        typer.Option("--output", "-o", help="Format of the result. markdown is a comment for a pull request."),
+        typer.Option("--output", "-o", help="Output format. markdown is a comment for a pull request."),
     ] = SyncFormat.TEXT
 
 

@@ -17,7 +17,11 @@ def test_console_can_only_act_as_its_groups() -> None:
     }
     editors = granted_permissions(manifests, "dns-api:shop-team")
     assert {each.namespace for each in editors} == {"shop"}
-    assert {each.resource for each in editors if each.verb == "create"} == {"recordsets", "endpointrecordsets"}
+    assert {each.resource for each in editors if each.verb == "create"} == {
+        "recordsets",
+        "endpointrecordsets",
+        "syncstates",
+    }
     viewers = granted_permissions(manifests, "dns-api:system:masters")
     assert {(each.verb, each.namespace) for each in viewers} == {(each, None) for each in ("get", "list", "watch")}
     assert "aggregate-to" not in str(manifests)

@@ -1,12 +1,13 @@
 """`dns-api sync` makes the installation equal to a directory, and touches nothing else."""
 
 import json
+from copy import deepcopy
 from dataclasses import replace
 from itertools import count
 
 import pytest
 
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import FALLBACK_ANNOTATION, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.sync_state import SYNC_STATES
 from controllers.probe.address import Address
 from dns_api.operations.diagnose.zone_servers import ServerFinder, Target, ZoneServers
@@ -85,7 +86,9 @@ def test_emergency_edits_stay_until_git_follows_or_overwrites(user, repository, 
     assert changed_names(result) == ["blog.z0.test"]
     problems = {each["problem"].split()[0]: each for each in result["leftovers"]}
     assert all(each in problems["api.z0.test"]["problem"] for each in ("changed by dns-api-record", "OPS-1"))
-    assert f"`api 60 IN A 192.0.2.11` in the place of {repository.folder / FILE}:3" in problems["api.z0.test"]["fix"]
+    assert (
+        f"the lines 3, 4 of {repository.folder / FILE} with `api 60 IN A 192.0.2.11`" in problems["api.z0.test"]["fix"]
+    )
     assert "`; disabled: www 60 IN A 192.0.2.20`" in problems["www.z0.test"]["fix"]
     assert "`old 60 IN CNAME api.z0.test.`" in problems["old.z0.test"]["fix"]
     assert (user.values("api"), user.values("www"), user.values("status")) == ({"192.0.2.11"}, set(), {"192.0.2.30"})
@@ -101,7 +104,7 @@ def test_emergency_edits_stay_until_git_follows_or_overwrites(user, repository, 
 def test_deletion_by_kubectl_stays_and_a_changed_file_wins(user, repository):
     user.cluster.delete(user.stored("old"))
     user.act("record set www.z0.test A 192.0.2.99")
-    assert "remove it from" in repository.merge(code=3)["leftovers"][1]["fix"]
+    assert f"remove {repository.folder / FILE}:6" in repository.merge(code=3)["leftovers"][1]["fix"]
     assert user.values("old") == set()
 
     repository.edit(FILE, "192.0.2.20", "192.0.2.22")
@@ -142,7 +145,7 @@ def test_first_run_takes_over_equal_records_and_asks_about_others(user, tmp_path
     assert (user.values("api"), user.cluster.list(SYNC_STATES)) == ({"192.0.2.99"}, [])
 
     assert "took over 1 equal record set" in repository.run(stdin="y\n").stdout
-    assert repository.run().output == "nothing was changed; not in Git: 1 record set\n"
+    assert repository.run().output == "nothing was changed; not in Git: sso.z0.test A\n"
     repository.edit(FILE, "www A 192.0.2.20\n", "")
     repository.merge()
     assert (user.values("www"), user.values("old"), user.values("sso")) == (set(), {"192.0.2.21"}, {"192.0.2.1"})
@@ -172,6 +175,87 @@ def test_mistakes_about_the_directory_delete_nothing(user, repository, tmp_path)
     assert (user.values("old"), user.values("new")) == ({"192.0.2.21"}, set())
     assert len(repository.merge("--max-prune 100")["records"]) == 3
     assert user.values("sso") == {"192.0.2.1"}
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "emptied"),
+    [
+        ("more.txt", "$ORIGIN z0.test.\nmore 60 A 192.0.2.50\n", ""),
+        ("more.txt", "$ORIGIN z0.test.\nmore 60 A 192.0.2.50\n", "404: Not Found\n"),
+        ("z0.test.yaml", "more: {type: A, ttl: 60, value: 192.0.2.50}\n", "---\n"),
+        ("z0.test.yaml", "more: {type: A, ttl: 60, value: 192.0.2.50}\n", "message: Not Found\n"),
+    ],
+)
+def test_file_that_has_lost_its_content_is_no_deletion(user, repository, name, text, emptied):
+    repository.write(name, text)
+    repository.merge()
+    repository.write(name, emptied)
+    assert name in repository.merge(code=1)["error"]
+    assert user.values("more") == {"192.0.2.50"}
+    repository.remove(name)
+    assert changed_names(repository.merge()) == ["more.z0.test"]
+
+
+def test_included_file_needs_no_soa_and_must_not_be_empty(user, repository):
+    repository.write("hosts.inc", "more A 192.0.2.50\n")
+    repository.edit(FILE, "", "$INCLUDE hosts.inc\n")
+    assert changed_names(repository.merge()) == ["more.z0.test"]
+    repository.write("hosts.inc", "")
+    assert "hosts.inc is empty" in repository.merge(code=1)["error"]
+    repository.write("hosts.inc", "; none\n")
+    assert changed_names(repository.merge()) == ["more.z0.test"]
+
+
+def test_mistyped_origin_creates_no_zone(user, repository):
+    as_owner(user, repository).write("z1.test.zone", HEAD.format(domain="z1.tset"))
+    assert "is named after z1.test" in repository.merge(code=1)["error"]
+    assert len(user.cluster.list(ZONES)) == 1
+
+
+def test_cnames_of_an_emergency_edit_go_when_the_file_changes_the_name(user, repository):
+    repository.edit(FILE, "", 'old TXT "one"\n')
+    repository.merge()
+    user.act("record delete old.z0.test TXT")
+    user.act("record set old.z0.test CNAME api.z0.test.")
+    repository.edit(FILE, '"one"', '"two"')
+    repository.merge()
+    assert (user.values("old"), user.stored("old", "CNAME")) == ({"192.0.2.21"}, None)
+
+
+def test_token_stores_a_fallback_beside_an_ingress(user, repository):
+    manifest = ingress({"namespace": PLATFORM, "name": "shop"}, "shop.z0.test", address="192.0.2.60")
+    user.cluster.apply(manifest)
+    user.cluster.apply(manifest, subresource="status")
+    user.views[0].wait_for("shop", "192.0.2.60")
+    repository.edit(FILE, "", "shop A 192.0.2.60\n")
+    repository.merge()
+    assert any(
+        FALLBACK_ANNOTATION in each["metadata"].get("annotations", {}) for each in user.cluster.list(RECORD_SETS)
+    )
+
+
+def test_released_record_is_edited_without_a_word_about_git(user, repository):
+    assert "in Git" in user.run("record set www.z0.test A 192.0.2.98").output
+    user.cluster.delete(*user.cluster.list(SYNC_STATES))
+    assert "in Git" not in user.run("record set www.z0.test A 192.0.2.99").output
+
+
+def test_edit_of_the_name_servers_survives_a_new_serial(tmp_path):
+    with run_cluster(Features()) as cluster:
+        repository = Repository(tmp_path / "dns", cluster.cli)
+        repository.write("a", HEAD.format(domain="a.test") + "www A 192.0.2.1\n")
+        assert "ZoneClass, so it needs more than a token's role" in repository.plan().stderr
+        repository.merge()
+        repository.merge()
+        (zone_class,) = cluster.list(ZONE_CLASSES)
+        zone_class["spec"]["parameters"]["nameServers"].append({"name": "ns2.example.net"})
+        del zone_class["metadata"]["managedFields"]
+        cluster.apply(zone_class)
+        repository.edit("a", "admin 1 ", "admin 2 ")
+        (leftover,) = repository.merge(code=3)["leftovers"]
+        assert "`@ NS ns2.example.net.`" in leftover["fix"]
+        repository.merge("--overwrite")
+        assert len(cluster.list(ZONE_CLASSES)[0]["spec"]["parameters"]["nameServers"]) == 1
 
 
 def test_cut_off_file_deletes_nothing_beyond_the_limit(user, tmp_path):
@@ -244,6 +328,16 @@ def test_team_syncs_into_a_shared_zone_within_its_grant(user, repository, tmp_pa
     assert (user.values("b"), user.values("cart"), user.values("www")) == ({"192.0.2.71"}, set(), {"192.0.2.20"})
 
 
+def test_list_shows_a_token_that_a_teams_record_is_frozen(user, repository):
+    user.cluster.cli.in_namespace(SHOP).ok(
+        "record", "add", "cart.z0.test", "A", "192.0.2.70", "--zone", f"{PLATFORM}/z0"
+    )
+    user.sites[0].revoke(SHOP)
+    user.cluster.world.sleep(5)
+    (line,) = (each for each in repository.planner.ok("record", "list", "z0.test").splitlines() if "cart" in each)
+    assert "NotAllowedByZone" in line
+
+
 def test_record_set_manifests_are_exact_and_deleted_when_they_leave(user, repository):
     first, second = (user.views[0].record_set(Change(PLATFORM, each, "192.0.2.80")) for each in ("one", "two"))
     first["metadata"]["annotations"] = {"dns.appthrust.io/description": "why"}
@@ -273,12 +367,19 @@ def test_record_set_manifests_are_exact_and_deleted_when_they_leave(user, reposi
 
 
 def test_zone_manifest_keeps_an_emergency_edit_and_is_never_deleted(user, repository):
-    as_owner(user, repository).write("zone.yaml", [user.sites[0].public_zone()])
+    as_owner(user, repository).write("zone.yaml", [declared := user.sites[0].public_zone()])
     assert repository.merge()["status"] == "unchanged"
     user.sites[0].revoke(SHOP)
-    repository.edit(FILE, "", "blog A 192.0.2.40\n")
-    assert "Zone platform/z0 was changed" in repository.merge(code=3)["leftovers"][0]["problem"]
-    assert len(user.cluster.list(ZONES)[0]["spec"]["allowedRecordSets"]) == 1
+    labelled = deepcopy(declared)
+    labelled["metadata"]["labels"] = {"team": "platform"}
+    repository.write("zone.yaml", [labelled])
+    (leftover,) = repository.merge(code=3)["leftovers"]
+    assert "Zone platform/z0 was changed in spec.allowedRecordSets" in leftover["problem"]
+    (stored,) = user.cluster.list(ZONES)
+    assert (len(stored["spec"]["allowedRecordSets"]), stored["metadata"]["labels"]["team"]) == (1, "platform")
+    repository.write("zone.yaml", [declared])
+    repository.merge(code=3)
+    assert "team" not in user.cluster.list(ZONES)[0]["metadata"].get("labels", {})
     repository.merge("--overwrite")
     assert len(user.cluster.list(ZONES)[0]["spec"]["allowedRecordSets"]) == 2
 
@@ -310,9 +411,9 @@ def test_secret_is_applied_but_never_shown_digested_or_deleted(user, repository)
     as_owner(user, repository).write("account.yaml", [secret, new_namespace("new-team")])
     created = repository.run("-o json")
     assert ("created Secret new-team/account" in created.output, "hunter2" in created.output) == (True, False)
-    assert repository.run().output == "nothing was changed; not in Git: 1 record set\n"
+    assert repository.run().output == "nothing was changed; not in Git: sso.z0.test A\n"
     assert "not compared: Secret new-team/account" in repository.plan().output
-    assert "v1 Secret new-team/account -\n" in "".join(
+    assert 'v1 Secret new-team/account ["data", "token"] -\n' in "".join(
         each["spec"]["digests"] for each in user.cluster.list(SYNC_STATES)
     )
 

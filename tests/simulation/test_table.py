@@ -41,7 +41,7 @@ def test_every_provider_and_source_is_a_path() -> None:
 
 def test_every_writer_of_record_sets_has_a_path() -> None:
     writes = re.compile(
-        r"(\.(create|apply|update|patch_\w+)|write_generated)\(\s*(\S+, )?RECORD_SETS"
+        r"(\.(create|apply|update|patch_\w+)|write_generated)\(\s*(\S+, )?RECORD_SETS(?!.*subresource=)"
         r'|"kind": (RECORD_SETS\.kind|"RecordSet")'
     )
     found = {str(each.path.relative_to(ROOT)) for each in sources() if writes.search(each.text)}

@@ -22,7 +22,7 @@ from dns_api.cli.console.traffic import Traffic
 from dns_api.operations.change.follow_up import PendingChange
 from dns_api.operations.diagnose.checker import Checker
 from dns_api.operations.diagnose.finding import Finding, Status
-from dns_api.operations.diagnose.frozen import mark_frozen
+from dns_api.operations.diagnose.frozen import explain_frozen
 from dns_api.operations.diagnose.health import PROVIDER_OFF, Health, read_health
 from dns_api.operations.diagnose.runbook import explain_reason, load_runbook
 from dns_api.operations.output.ordering import name_order
@@ -253,7 +253,7 @@ class Cluster(Reader):
         kept = _select_unchanged(previous, listed)
         others = [each for each in listed if id(each) not in kept]
         earlier = {each.key: each for each in previous if id(each.manifest) not in kept}
-        fresh = await mark_frozen(self, zones, await list_records(self.client, zones, self.namespace, others))
+        fresh = await explain_frozen(self, zones, await list_records(self.client, zones, self.namespace, others))
         if any(each.is_held_deletion for each in fresh):
             existing = {each.key for each in kept.values()}
             fresh = [each for each in fresh if each.key not in existing]

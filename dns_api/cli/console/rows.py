@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from controllers.api.action import read_stamp
+from controllers.api.sync_state import read_mark
 from dns_api.operations.change import diff
 from dns_api.operations.change.aliases import with_other_half
 from dns_api.operations.diagnose.health import Health
@@ -52,6 +53,12 @@ class Row:
         return self.record.owner.name if self.record.owner else ""
 
     @cached_property
+    def directory(self) -> str:
+        """The name of the directory in Git that has written the record. People can still edit such a record."""
+        mark = read_mark(self.stored[0].manifest["metadata"].get("annotations") or {}) if self.stored else None
+        return mark.directory.name if mark else ""
+
+    @cached_property
     def is_editable(self) -> bool:
         if isinstance(self.record, ApexRecord):
             return False
@@ -78,7 +85,10 @@ class Row:
         return health.record_status(self.least_healthy(health)) if self.stored else self.record.status
 
     def matches(self, query: Query, health: Health) -> bool:
-        return query.matches(self.record, (self.type, self.owner or "manual", *_WORD.findall(self.status(health))))
+        return query.matches(
+            self.record,
+            (self.type, self.owner or ("git" if self.directory else "manual"), *_WORD.findall(self.status(health))),
+        )
 
     @cached_property
     def position(self) -> tuple[list[tuple[str, str]], str]:
@@ -91,7 +101,7 @@ ORDERS: Final[dict[str, Callable[[Row, Health], Any]]] = {
     "value": lambda row, _: natural_order(" ".join(row.values)[:100].casefold()),
     "ttl": lambda row, _: row.record.ttl or 0,
     "proxy": lambda row, _: not any(each.is_proxied for each in row.stored),
-    "owner": lambda row, _: row.owner.casefold(),
+    "owner": lambda row, _: (row.owner.casefold(), row.directory),
     "status": lambda row, health: (row.status(health) == ObjectStatus.LIVE, row.status(health)),
 }
 

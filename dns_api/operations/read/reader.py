@@ -6,8 +6,9 @@ Partial manifests are never written or printed. Such a Zone is a SharedZone.
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing, nullcontext, suppress
-from typing import Any, override
+from typing import Any, Final, override
 
+from controllers.api.condition import ConditionStatus, ConditionType, Reason
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
 from dns_api.operations.output.notices import warn
@@ -27,6 +28,13 @@ from lib.kube.client import Client
 from lib.kube.errors import BadRequest, Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.zonemodel.name import ancestors, with_ancestors
+
+_FROZEN: Final = {
+    "type": ConditionType.ACCEPTED.value,
+    "status": ConditionStatus.FALSE.value,
+    "reason": Reason.NOT_ALLOWED_BY_ZONE.value,
+    "message": "The zone no longer allows this record, so it is not updated.",
+}
 
 
 def is_partial(obj: Mapping[str, Any]) -> bool:
@@ -318,6 +326,9 @@ def _partial_record_sets(unit: Manifest) -> Iterator[Manifest]:
             conditions = [
                 each | {"observedGeneration": status["observedGeneration"]} for each in status.get("conditions", ())
             ]
+            if item.get("allowed") is False:  # The provider's conditions still say that all is well.
+                refusal = _FROZEN | {"observedGeneration": item["observedGeneration"]}
+                conditions = [refusal, *(each for each in conditions if each["type"] != ConditionType.ACCEPTED)]
             yield {
                 "partial": True,
                 "metadata": {**key._asdict(), "generation": item["observedGeneration"]},

@@ -38,7 +38,7 @@ from dns_api.operations.sync.edits import Outcome, mark_of
 from dns_api.operations.sync.fields import NO_DIGEST
 from dns_api.operations.sync.objects import ObjectPlan, format_zone_deletion, plan_objects
 from dns_api.operations.sync.state import FILE, SaveState, State, read_states
-from dns_api.operations.sync.steps import MarkRecords, SyncRecords
+from dns_api.operations.sync.steps import MarkRecords, SyncRecords, find_refused
 from dns_api.operations.sync.targets import TargetFinder, find_duplicates
 from dns_api.operations.sync.zone import ZonePlan, plan_zone
 from lib.base.text import format_list, pluralize
@@ -247,10 +247,11 @@ class _Builder:
         """Wait for what an interrupted sync has written, and report what is refused or held."""
         has_changes = bool(plan.records.changes)
         pending: list[Record] = []
+        refused = find_refused(plan.records)
         for record, problem in report.list_unserved(plan):
-            if record.is_rejected and self._changes_zone(plan):
+            if record.key in refused and self._changes_zone(plan):
                 continue  # This run may bring the grant that it lacks.
-            if record.is_rejected or (self.request.is_dry_run and not has_changes):
+            if record.key in refused or (self.request.is_dry_run and not has_changes):
                 self.leftovers.append(problem)
             else:
                 pending.append(record)

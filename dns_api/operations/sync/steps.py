@@ -9,10 +9,12 @@ from dns_api.operations.change.proposal import Effect, Step, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, check_changes, split_replacements
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.imports.apply import ImportRecords
+from dns_api.operations.imports.convergence import Convergence
 from dns_api.operations.read.store import short_name
 from dns_api.operations.sync.state import FIELD_MANAGER
 from lib.base.text import pluralize
 from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +31,8 @@ class SyncRecords(ImportRecords):
     @classmethod
     def of(cls, step: ImportRecords, *, is_chosen: bool, is_zone_changed: bool) -> SyncRecords:
         # A record that was refused earlier is a leftover. Waiting for it would fail every merge that changes others.
-        records = replace(step.records, unchanged=[each for each in step.records.unchanged if not each.is_rejected])
+        refused = find_refused(step.records)
+        records = replace(step.records, unchanged=[each for each in step.records.unchanged if each.key not in refused])
         values = {each.name: getattr(step, each.name) for each in fields(step)}
         return replace(cls(**values), records=records, is_chosen=is_chosen, is_zone_changed=is_zone_changed)
 
@@ -98,3 +101,13 @@ class MarkRecords(Step):
     @override
     async def write(self, context: WriteContext) -> None:
         await apply_changes(context.client, self.changes, FIELD_MANAGER, on_progress=context.on_progress)
+
+
+def find_refused(records: Convergence) -> set[ObjectKey]:
+    """Return the RecordSets that are as the directory says, and that will still be refused after the changes.
+
+    Suppose that a sync was killed after it wrote `www CNAME`, and before it deleted `www A`. The CNAME is refused only
+    until the next run deletes the address.
+    """
+    vacated = {each.old.name for each in records.changes if each.old and each.new is None}
+    return {each.key for each in records.unchanged if each.is_rejected and each.name not in vacated}

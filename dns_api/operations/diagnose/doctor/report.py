@@ -17,7 +17,7 @@ INSTALL_HINT: Final = (
 
 RESULTS: Final = {Status.OK: "ok", Status.WARNING: "warning", Status.PROBLEM: "failed", Status.UNKNOWN: "skipped"}
 """What doctor calls each status. Only a failure causes a non-zero exit code."""
-_NEEDS_ACCESS: Final = "rerun as a cluster administrator"
+_NEEDS_ACCESS: Final = "ask an administrator of the installation to run this check"
 _PROBLEMS: Final = (Status.PROBLEM, Status.WARNING)
 _WORST_FIRST: Final = (*_PROBLEMS, Status.UNKNOWN, Status.OK)
 _INDENT: Final = 9

@@ -16,7 +16,7 @@ from controllers.providers.hosted.servers import live_servers, unready_servers
 from controllers.registry import REGISTRATIONS
 from dns_api.operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
 from dns_api.operations.diagnose.finding import Finding
-from dns_api.operations.diagnose.frozen import mark_frozen
+from dns_api.operations.diagnose.frozen import explain_frozen
 from dns_api.operations.diagnose.runbook import explain_reason, find_action, find_cause
 from dns_api.operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices, published_names
 from dns_api.operations.read.conditions import POSITIVE_CONDITIONS, get_conditions, pending_reasons
@@ -122,7 +122,7 @@ async def _list_faulty_elsewhere(reader: Reader) -> list[Record]:
     listed = await reader.list_record_sets([zone.key for zone in zones]) if zones else []
     by_key = {zone.key: zone for zone in zones}
     records = [Record(obj, by_key[ObjectKey(*zone_ref_key(obj))].domain) for obj in listed if is_partial(obj)]
-    marked = await mark_frozen(reader, zones, records)
+    marked = await explain_frozen(reader, zones, records)
     return [record for record in marked if record.status is ObjectStatus.NOT_LIVE or record.health_reason]
 
 

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
 from dns_api.operations.diagnose.finding import Finding, Status
-from dns_api.operations.diagnose.frozen import mark_frozen
+from dns_api.operations.diagnose.frozen import explain_frozen
 from dns_api.operations.diagnose.observer import Observer
 from dns_api.operations.diagnose.zone_servers import published_names
 from dns_api.operations.read.objects import StoredZone
@@ -82,7 +82,7 @@ class KnownZones:
     async def _read_anew(self, zones: Sequence[StoredZone]) -> list[Record]:
         reader = self._reader
         listed = await reader.list_record_sets([each.key for each in zones])
-        return await mark_frozen(reader, zones, await list_records(reader.client, zones, reader.namespace, listed))
+        return await explain_frozen(reader, zones, await list_records(reader.client, zones, reader.namespace, listed))
 
 
 def _could_divert(zone: StoredZone, accepted: Sequence[str], namespace: str) -> bool:

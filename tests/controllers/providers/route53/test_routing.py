@@ -31,7 +31,7 @@ def primary(name: str) -> Object:
     ("fields", "error"),
     [
         (routed(ONE, weighted=[{"id": "a", "weight": 1}], multivalue=[{"id": "b"}]), "one routing policy"),
-        (routed(ONE, weighted=[{"id": "a", "weight": 999}]), "less than or equal to 255"),
+        (routed(ONE, weighted=[{"id": "a", "weight": 999}]), "must be at most 255"),
         (routed(ONE, weighted=[{"id": "a", "weight": 1, "ttl": 5}]), "ttl: is not supported"),
         (routed(ONE, weighted=[{"id": "a", "weight": 1}] * 2), "its own id"),
         (routed(ONE, TWO, weighted=[{"id": "a", "weight": 1, "value": ONE}]), "no member has the value"),

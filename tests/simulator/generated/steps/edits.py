@@ -6,6 +6,7 @@ from typing import Final
 
 import yaml
 
+from controllers.api.sync_state import SYNC_STATES
 from lib.kube.errors import KubeError
 from tests.simulator.cluster import Object
 from tests.simulator.generated.dice import Dice, NoCandidateError
@@ -221,7 +222,7 @@ def edit_with_file(run: Run, dice: Dice) -> None:
     version.is_acknowledged = result.code == 0 and stored is not None and "deletionTimestamp" not in stored["metadata"]
 
 
-@step(1.5, "zone import")
+@step(1.5, "zone import", "sync")
 def import_record(run: Run, dice: Dice) -> None:
     own = [
         each for each in by_manifest(run) if each.author == each.zone.namespace and each.zone.place.group is not None
@@ -231,6 +232,9 @@ def import_record(run: Run, dice: Dice) -> None:
     stored = run.stored(zone)
     assert stored is not None
     answer = new_answer(run, record)
+    if zone.place.provider != "external" and dice.chance("sync", 0.3):
+        sync_record(run, dice, record, answer)
+        return
     file = run.cluster.folder / "import.zone"
     file.write_text(
         f"$ORIGIN {zone.domain}.\n$TTL {TTL}\n@ SOA ns.example.net. admin 1 3600 600 86400 60\n"
@@ -245,6 +249,22 @@ def import_record(run: Run, dice: Dice) -> None:
         zone.namespace,
     ]
     run_record_command(run, dice, record, answer, "zone", "import", str(file), "--apply", *target, *_WAIT)
+
+
+def sync_record(run: Run, dice: Dice, record: Record, answer: Answer) -> None:
+    """A new directory takes over one record of a zone, and leaves the others alone."""
+    zone, folder = record.zone, run.cluster.folder / "git"
+    folder.mkdir(exist_ok=True)
+    (folder / "records.zone").write_text(
+        f"; dns-api-zone: {zone.namespace}/{zone.name}\n$ORIGIN {zone.domain}.\n"
+        f"{record.label} {TTL} {record.type} {min(answer)}\n"
+    )
+    # The model does not know the directory. With the state of an earlier step, this sync would delete that record.
+    for state in run.cluster.list(SYNC_STATES):
+        run.cluster.delete(state)
+    run_record_command(
+        run, dice, record, answer, "sync", str(folder), "--name", "git", "-n", zone.namespace, "--yes", *_WAIT
+    )
 
 
 @step(3, "zone confirm")

@@ -118,7 +118,10 @@ async def test_check_is_skipped_when_access_reviews_are_forbidden(
     install(api, "manager")
     authorizer.allows_subject_reviews = False
     (finding,) = await run_checks(client)
-    assert (finding.status, finding.fix) == (Status.UNKNOWN, "rerun as a cluster administrator")
+    assert (finding.status, finding.fix) == (
+        Status.UNKNOWN,
+        "ask an administrator of the installation to run this check",
+    )
 
 
 async def test_current_user_is_checked_when_there_are_no_deployments(
