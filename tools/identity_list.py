@@ -11,7 +11,6 @@ HEADER = '''"""The providers' identity kinds and ZoneClass parameters. Generated
 The CLI reads these lists because importing the registrations needs the manager's optional dependencies.
 """
 
-
 from typing import Final
 
 from lib.kube.objects import ResourceRef
