@@ -130,7 +130,7 @@ def test_aggregated_roles_cannot_write_policy_or_controller_objects() -> None:
         verbs = {(name, verb) for rule in role["rules"] for name in rule["resources"] for verb in rule["verbs"]}
         writes[each] = {name for name, verb in verbs if verb not in ("get", "list", "watch")}
         assert "*" not in {word for pair in verbs for word in pair}
-    edited = {"recordsets", "endpointrecordsets"}
+    edited = {"recordsets", "endpointrecordsets", "syncstates"}
     assert writes == {"view": set(), "edit": edited, "admin": {"zones", "recordwithdrawals"}}
     assert "hostedzones" not in str(
         [each["rules"] for each in render("people.aggregateClusterRoles=true") if "rules" in each]
