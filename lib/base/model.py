@@ -66,6 +66,8 @@ INTERNED: Final = AfterValidator(_intern)
 
 _SMALL_DICT_KEYS: Final = 10
 """Up to this size, a plain dict is smaller than one with shared keys."""
+MAX_SHARED_KEYS: Final = 30
+"""CPython shares no more keys than this. Trying to share more makes a dict twice as large as a plain one."""
 
 
 class CompactModel(Model):
@@ -74,12 +76,13 @@ class CompactModel(Model):
     pydantic gives each instance a set of the fields that were given, and a dict with its own table of field names.
     Here, instances share both. That is safe because they are frozen, and `model_copy` copies both first.
 
-    CPython shares at most 30 keys, including those of cached properties. With more, the dict is five times as large.
+    A model with more than MAX_SHARED_KEYS fields keeps its plain dict, which takes about 500 bytes more. The value of
+    a cached property needs a key too, so a model at the limit must keep such a value in a slot.
     """
 
     @override
     def model_post_init(self, _context: Any, /) -> None:
-        if len(vars(self)) > _SMALL_DICT_KEYS:
+        if _SMALL_DICT_KEYS < len(vars(self)) <= MAX_SHARED_KEYS:
             fields = _shared_keys(type(self)).copy()
             fields.update(vars(self))
             object.__setattr__(self, "__dict__", fields)
