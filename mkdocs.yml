@@ -35,7 +35,6 @@ nav:
     - tutorials/ingress.md
     - tutorials/public-and-internal.md
     - tutorials/home-lab.md
-    - tutorials/move-from-bind.md
 - How-to guides:
   - Publish from a cluster:
     - guides/endpoints.md

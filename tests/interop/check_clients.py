@@ -67,7 +67,7 @@ def move_from_bind(shell: Shell) -> None:
     ddns = {
         "DhcpDdns": {"forward-ddns": domain(FORWARD), "reverse-ddns": domain(REVERSE), "dns-server-timeout": 10_000}
     }
-    command = re.findall(r"\$ (dns-api zone import .*)", read_page("docs/tutorials/move-from-bind.md"))[0]
+    command = re.findall(r"\$ (dns-api zone import .*)", read_page("docs/guides/migrate-from-bind.md"))[0]
     with run_bind(folder / "bind", port, zones), run_kea(folder / "old-kea", ddns, DHCP_SETTINGS) as kea:
         kea.request_leases(IMPORTED_LEASES)
         shell.ok("nsupdate", f"server 127.0.0.1 {port}\nupdate add home.example.org 60 A 203.0.113.1\nsend\n")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.readme.shell import code_blocks, matches, read_page
-from tests.readme.tutorials import apply_tutorial_zone, follow_home_lab, follow_with_signing, run_bind, run_up
+from tests.readme.tutorials import apply_tutorial_zone, follow_home_lab, follow_with_signing, run_up
 from tools.ports import free_port
 from tools.process import ROOT
 
@@ -60,19 +60,6 @@ def test_public_and_internal(tmp_path: Path) -> None:
     port = str(free_port())
     with run_up(tmp_path, f"--server-group=internal=127.0.0.1:{port}") as (shell, _):
         shell.follow(read_page("docs/tutorials/public-and-internal.md").replace("1054", port))
-
-
-@pytest.mark.slow
-def test_move_from_bind(tmp_path: Path) -> None:
-    with run_up(tmp_path) as (shell, _):
-        port = free_port()
-        page = read_page("docs/tutorials/move-from-bind.md").replace("5454", str(port))
-        primary, secondary = code_blocks(page, "text")
-        before, after = page.split("## Make BIND a secondary")
-        with run_bind(tmp_path / "primary", port, primary.replace("/etc/bind", f"{ROOT}/examples/zonefile")):
-            shell.follow(before)
-        with run_bind(tmp_path / "secondary", port, secondary.replace("1053", str(shell.dns_port))):
-            shell.follow(after)
 
 
 @pytest.mark.slow
