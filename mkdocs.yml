@@ -128,6 +128,8 @@ nav:
   - specification.md
   - development/maintain-the-core.md
   - development/writing-a-provider.md
+  - development/writing-tests.md
+  - development/test-suites.md
   - development/simulator.md
   - development/cloud-fakes.md
   - development/test-data.md
@@ -135,4 +137,6 @@ nav:
   - development/real-pods.md
   - development/zone-store.md
   - development/performance-notes.md
+  - development/messages-and-docs.md
+  - development/releases.md
   - Design decisions: adr/README.md

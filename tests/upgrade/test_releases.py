@@ -34,7 +34,7 @@ def test_version_is_higher_than_that_of_a_release(tmp_path: Path, revision: str)
     """With the same image tag, a node would go on running its cached image against the new CRDs."""
     release = extract_previous_version(tmp_path / "release", revision, paths=VERSION_FILES)
     (version,) = read_versions(ROOT)
-    assert version > max(read_versions(release.root)), "raise the version, as CONTRIBUTING.md describes"
+    assert version > max(read_versions(release.root)), "raise the version, as docs/development/releases.md describes"
 
 
 @pytest.mark.parametrize("revision", list_releases())
