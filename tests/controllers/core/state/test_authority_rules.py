@@ -62,6 +62,18 @@ def test_internal_child_takes_hostnames_from_public_parent(
     assert in_other_views(cluster) == expected
 
 
+@pytest.mark.parametrize(("deleted_at", "expected"), [(None, [OWN_CHILD]), (build.NOW, [])])
+def test_terminating_child_returns_hostnames_to_an_internal_parent(
+    cluster: Cluster, deleted_at: str | None, expected: list[str]
+) -> None:
+    lab = build.zone_class(allowedZones={"namespaces": {"from": "All"}}, parameters={"serverGroup": "lab"})
+    cluster.classes[key("team/lab")] = replace(lab, meta=replace(lab.meta, name="lab"))
+    cluster.zone(PARENT, **INTERNAL)
+    assert cluster.zone(OWN_CHILD, zoneClassRef={"namespace": "team", "name": "lab"}) == OK
+    edit_metadata(cluster.zones, OWN_CHILD, deletion_timestamp=deleted_at)
+    assert in_other_views(cluster) == expected
+
+
 def test_internal_child_takes_hostnames_before_it_has_a_zone_unit(cluster: Cluster) -> None:
     cluster.zone(PARENT)
     cluster.declare(OWN_CHILD, **INTERNAL)

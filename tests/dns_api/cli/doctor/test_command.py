@@ -79,7 +79,7 @@ def test_group_without_servers_fails_the_servers_check(cli: Cli, cluster_cli: Cl
         assert failures["servers"]["subject"].endswith("/dns-api-server-group-internal")
         assert failures["servers"]["message"] == "no name server is ready"
         assert list(failures).index("servers") < list(failures).index("objects")  # The cause comes first.
-        assert "status page" not in failures["objects"]["remedy"]
+        assert "start one" in failures["objects"]["remedy"]
         for check in ("servers", "objects"):
             commands = re.findall(r"`dns-api ([^`]+)`", failures[check]["remedy"])
             assert commands
