@@ -48,17 +48,22 @@ def hold_unconfirmed(draft: Draft) -> Iterator[Hold]:
     if change_set is None:
         return
     open_batches = draft.inputs.guard.open_batches
-    for change in change_set.allowed:
+    for change in _in_order(change_set.allowed):
         if change.tenant in open_batches:
             yield Hold(change.key, AWAITING_BATCH, open_batches[change.tenant])
-    for change in change_set.excessive:
+    for change in _in_order(change_set.excessive):
         yield from _hold_blocked(draft, change, draft.inputs.change_guard, successors)
-    for change in change_set.massive:
+    for change in _in_order(change_set.massive):
         yield from _hold_blocked(draft, change, None, successors)
-    for change in change_set.protected:
+    for change in _in_order(change_set.protected):
         yield Hold(change.key, BLOCKED_BY_PROTECTION)
     if change_set.blocked:
         yield _hold_zone(draft, change_set)
+
+
+def _in_order(changes: Changes) -> list[GuardedChange]:
+    """Equal sets can iterate in different orders, and equal inputs must give equal compositions."""
+    return sorted(changes, key=lambda change: change.key)
 
 
 def _hold_blocked(

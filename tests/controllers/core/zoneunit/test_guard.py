@@ -362,6 +362,7 @@ def test_zone_below_min_records_is_not_batched() -> None:
     st.integers(0, 12),
     st.booleans(),
 )
+@hypothesis.example([None, None, edited, deleted], 1, 0, False)
 @pytest.mark.slow
 def test_change_set_is_applied_or_blocked_atomically(
     changes: list[Any], percent: int, least: int, collecting: bool
