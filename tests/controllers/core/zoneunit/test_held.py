@@ -7,7 +7,7 @@ import pytest
 from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.derived import INCLUDED
-from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL, OWNER_NAME_LABEL
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.core.state.inputs import GuardInputs
 from controllers.core.zoneunit.compose import compose
@@ -116,6 +116,37 @@ def test_mark_needs_the_uid_and_waives_only_protection(selected_class, value, he
 def test_only_a_replacement_from_the_same_namespace_is_exempt(successor, held):
     new = [record_set(f"new{number}", f"w{number}", **successor) for number in range(3)]
     assert count_held(compose(delete(3, claims(3), PROTECTED, *new, zone=zone(allowedRecordSets=EVERYONE)))) == held
+
+
+def test_all_records_of_a_zone_are_held_although_each_namespace_has_few():
+    existing = [record_set(f"r{n}", f"{name}{n}", namespace=name) for name in "ab" for n in range(2)]
+    assert count_held(compose(delete(4, existing, zone=zone(allowedRecordSets=EVERYONE)))) == 4
+
+
+def for_source(number, **spec):
+    return record_set(f"new{number}", f"w{number}", metadata={"labels": {OWNER_NAME_LABEL: "ingress"}}, **spec)
+
+
+@pytest.mark.parametrize(("address", "held"), [(None, 0), ("192.0.2.9", 3)])
+def test_source_replaces_a_hand_written_record_only_with_the_same_values(address, held):
+    existing = claims(3)
+    values = [{"addresses": [address] if address else list(each.spec.a.addresses)} for each in existing]
+    new = [for_source(number, type="A", a=each) for number, each in enumerate(values)]
+    assert count_held(compose(delete(3, existing, PROTECTED, *new))) == held
+
+
+@pytest.mark.parametrize(("labels", "held"), [({OWNER_NAME_LABEL: "ingress"}, 0), ({}, 12)])
+def test_source_with_other_values_takes_back_only_the_held_records_of_a_source(labels, held):
+    existing = [changed(each, labels=labels) for each in claims(12)]
+    stored = units(compose(delete(12, existing, GUARDED)))
+    new = [for_source(number, type="A", a={"addresses": ["192.0.2.9"]}) for number in range(12)]
+    assert count_held(compose(inputs(*new, units=stored, zone_class=GUARDED))) == held
+
+
+def test_edit_does_not_continue_a_held_deletion():
+    existing = claims(20)
+    stored = units(compose(delete(10, existing, GUARDED)))
+    assert count_held(compose(inputs(edited(existing[10]), *existing[11:], units=stored, zone_class=GUARDED))) == 10
 
 
 def test_all_records_of_several_namespaces_are_held_together():
