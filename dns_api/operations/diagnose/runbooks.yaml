@@ -57,6 +57,7 @@ DeniedByPolicy:
   meaning: A ZoneClass or platform policy denies the object, or the Zone overlaps another namespace's Zone or records,
     or the zone is full.
   action: Contact the owner of the policy named in the message. In a full zone, delete other RecordSets. Retrying does not help.
+  guide: '[Domain authority](concepts/multi-tenancy.md#domain-authority) and [Size of a zone](reference/provider-contract.md#size-of-a-zone)'
 DuplicateOwner:
   meaning: Another cluster writes ownership records with this owner ID. Deletions leave their records in place, as orphans.
   action: Stop one cluster's managers, or give it another owner ID. Until then, do not remove orphans, which may be the other's records.
@@ -81,13 +82,13 @@ EndpointRecordSetConversionUnsupported:
   action: For a built-in provider, check that it is enabled, and finish any rollout in progress. For another provider, install its
     EndpointProviderCapability.
 ExternalResourceMismatch:
-  meaning: The zone or records to adopt exist at the provider but do not match the spec, or a signed zone's DS records match none of its keys.
+  meaning: The zone, or the records to adopt or check, exist at the provider but do not match the spec, or a signed zone's DS records match none of its keys.
     For a hosted zone, it can also mean that the name server in the message answers incorrectly.
   action: Correct the fields named in the message, either in the spec or at the provider. Nothing was overwritten.
     For a signed zone, restore the keys that match its DS records.
   guide: '[Restore an older backup](guides/dnssec.md#restore-an-older-backup)'
 ExternalResourceNotFound:
-  meaning: The zone, or the records to adopt, do not exist at the provider, or a hosted zone's DNSSEC keys are unavailable.
+  meaning: The zone, or the records to adopt or check, do not exist at the provider, or a hosted zone's DNSSEC keys are unavailable.
   action: On your own DNS server, create the zone first, and check the server's address. Otherwise, check the ID in `spec.adoption` and the identity's account. For a signed zone, restore its keys from a backup, or follow `dns-api dnssec status`.
   guide: '[Recover from a lost key](guides/dnssec.md#recover-from-a-lost-key)'
 FailedOver:
@@ -98,7 +99,8 @@ Fallback:
   action: None. To publish the RecordSet now, remove the hostname from the source.
   guide: '[If the file and an Ingress have the same name](guides/git.md#if-the-file-and-an-ingress-have-the-same-name)'
 HealthCheckDenied:
-  meaning: The manager may not check some values of the RecordSet, so it serves them as if they were healthy.
+  meaning: Some values of the RecordSet are outside the networks that the manager may check, or the namespace has too many checks.
+    The manager serves those values as if they were healthy.
   action: Ask the operator to add their network or raise the limit. The message names the setting.
 HealthCheckPending:
   meaning: A value of the RecordSet has no health check result yet. It is served meanwhile.
@@ -149,8 +151,10 @@ InvalidParameters:
   meaning: The ZoneClass parameters are invalid for the provider.
   action: Correct the fields listed in the message. Existing zones are unchanged.
 InvalidProvider:
-  meaning: The Provider or its version is missing, invalid, no longer served, or not handled by the controller.
-  action: Check `dns-api get providers`. Enable the provider in the chart, or correct `spec.provider`.
+  meaning: The Provider or its version is missing, invalid, no longer served, or not handled by the controller. Or it does not support
+    the record type, `spec.options`, `spec.adoption` or the Zone's `spec.reachableFrom`.
+  action: If the message names a type or field, correct it. Otherwise, check `dns-api get providers`, and enable the provider in the chart
+    or correct `spec.provider`.
 InvalidProviderPayload:
   meaning: 'The record data, `spec.options` or `spec.adoption` violates the Provider''s schema or validation rules.'
   action: Correct the fields listed in the message.
@@ -178,10 +182,11 @@ InvalidZoneClassRef:
   meaning: The ZoneClass reference is malformed.
   action: Correct `spec.zoneClassRef`.
 InvalidZoneRef:
-  meaning: The Zone reference is malformed, or the record name is too long for the Zone's domain.
+  meaning: The Zone reference is malformed, or the record name is invalid or too long for the Zone's domain.
   action: Correct `spec.zoneRef` or `spec.name`.
 ManagedResourceMismatch:
-  meaning: The existing ZoneUnit or provider resource belongs to a different domain, Provider or ZoneClass.
+  meaning: The existing ZoneUnit or provider resource belongs to a different domain, Provider, ZoneClass or server group.
+    Or `spec.adoption` names another zone than the one that is already managed.
   action: To migrate, create a new Zone and then delete the old one. To remove a stale ZoneUnit, delete the Zone first and
     then the ZoneUnit. Its provider then cleans up.
 ManuallyDelegated:
@@ -225,6 +230,7 @@ OwnerStateNotResolved:
     parts that its Provider does not declare.
   action: If you are restoring a backup, apply the remaining RecordSets and ZoneUnits. If a part is permanently lost, remove
     it from `spec.parts` of part 0. For undeclared parts, follow the Zone's message.
+  guide: '[Parts](reference/provider-contract.md#parts)'
 Programmed:
   meaning: The provider has published the desired state.
   action: None.
@@ -233,7 +239,7 @@ ProviderAccessDenied:
   action: Compare the credentials' permissions with those in the provider's guide.
   guide: '[the policy for Route 53](route53-policy.json)'
 ProviderChangeDeferred:
-  meaning: The change is waiting for other changes in the zone, or for a replacement that the provider rejected.
+  meaning: The change is waiting for its zone, for other changes in the zone, or for the RecordSet that replaces it.
   action: If the condition persists, check the status of the Zone, or of the RecordSet named in the message.
 ProviderChangePending:
   meaning: A change is in progress or is waiting for the prerequisite named in the message.
@@ -262,17 +268,18 @@ ProviderStorageVersionNotResolved:
   meaning: The Provider does not have exactly one storage version.
   action: Check `dns-api get provider NAME -o yaml`, and reapply the Provider from the installation.
 ProviderUnavailable:
-  meaning: The provider's API is not responding. For a hosted zone, no name server is ready.
+  meaning: The provider's API is not responding. For a hosted zone, no name server is ready, or the target of an alias cannot be resolved.
   action: If no name server is live, start one, and check it with `dns-api name-server list`. Otherwise, check that the
     provider or server is up, and that your NetworkPolicies let the manager reach it. Published records are not deleted.
 Ready:
   meaning: The identity's credentials are usable.
   action: None.
 ReconcileError:
-  meaning: Reconciliation failed and will be retried.
+  meaning: A controller failed, or the API server rejected its write of a ZoneUnit or a finalizer. The controller retries.
   action: Search the manager logs for the object's namespace and name.
 Reconciling:
-  meaning: The controller has not reported a result yet, or the change guard or deletion protection is blocking the change.
+  meaning: The controller has not reported a result yet, the Zone's previous ZoneUnit is still being deleted, or the change guard
+    or deletion protection is blocking the change.
   action: If the message asks for a confirmation, see the Zone's status. Otherwise, if this lasts for minutes, run `dns-api doctor`.
 RecordSetConflict:
   meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it. This reason also covers hostnames and name servers that belong to another namespace, and records that would hide, or be hidden by, other records or a child Zone.
@@ -320,6 +327,7 @@ AddressesExcluded:
 PrivateAddress:
   meaning: The source has only private addresses or targets, and its Zone is public.
   action: "Give the source a public address or a target annotation, or publish it in a private Zone. If the Zone is public only by default and just your network can query it, set its spec.reachableFrom to PrivateNetwork. If a public Zone should have private addresses, set its spec.sources.excludeNetworks to [], for example with `dns-api zone sources ZONE --exclude-network none`."
+  guide: '[Private data in public zones](reference/public-and-private.md#private-data-in-public-zones)'
 ReachUnknown:
   meaning: The source has only private addresses, and its Zone has no name servers yet that would show whether it is public.
   action: Wait. If this lasts, see the Zone's conditions, or set its spec.reachableFrom.
@@ -330,8 +338,8 @@ RemovalNotConfirmed:
   meaning: An edit or another view leaves the hostname out. Its records are frozen.
   action: Undo the Zone's edit, or select its public classes or Gateways in spec.sources. For a child Zone in another view, follow the advice in the Zone's status. `dns-api zone confirm ZONE` deletes the records.
 SourceDisabled:
-  meaning: The source for this type of Service is not enabled.
-  action: Enable the source that the message names, or set a target annotation on the Service.
+  meaning: The source for this kind of object, or for this type of Service, is not enabled. Published records stay frozen.
+  action: Enable the source that the message names. A Service can have a target annotation instead.
 SourceUnknown:
   meaning: A Zone has selectors or ignores target annotations, but the source of an EndpointRecordSet has not reported what the Zone needs for that.
   action: Enable that source, update the CRDs, or reduce the object to 512 annotations.
