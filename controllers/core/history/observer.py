@@ -83,6 +83,62 @@ class _Write:
     stamp: Stamp | None
 
 
+@dataclass(frozen=True, slots=True)
+class _Origin:
+    """The RecordSet behind a change to the published records.
+
+    Attributes:
+        claim: The RecordSet as it is now, or None if it is gone.
+        meta: The RecordSet's metadata at the time of the change.
+        is_local: Whether the RecordSet is in the Zone's namespace.
+        source: What generates the RecordSet, such as `Ingress shop/web`. None if a person has written it.
+    """
+
+    key: ObjectKey
+    item: UnitRecordSet | None
+    claim: RecordSet | None
+    meta: ObjectMeta
+    is_local: bool
+    derivation: Derivation | None
+    source: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class _Versions:
+    """A RecordSet before and after a write. A version that is being deleted counts as absent.
+
+    Attributes:
+        claim: `new`, or `old` after a deletion.
+        latest: The last version that was seen, even if it is being deleted. Its metadata says who has deleted it.
+    """
+
+    old: RecordSet | None
+    new: RecordSet | None
+    claim: RecordSet
+    latest: RecordSet
+
+    @classmethod
+    def of(cls, change: Change[RecordSet]) -> _Versions | None:
+        """Return None if the RecordSet was already being deleted before the write."""
+        old = _unless_deleting(change.old)
+        new = _unless_deleting(change.new)
+        if change.old is None and new is None:  # It was deleted before this manager first saw it.
+            old = change.new
+        claim = new or old
+        if claim is None:
+            return None
+        return cls(old, new, claim, latest=change.new or claim)
+
+    @property
+    def is_edited(self) -> bool:
+        """Whether the RecordSet was created or deleted, or its spec was changed."""
+        return self.old is None or self.new is None or self.old.meta.generation != self.new.meta.generation
+
+    @property
+    def has_new_notes(self) -> bool:
+        return self.old is not None and self.new is not None and _notes(self.old) != _notes(self.new)
+
+
 class Observer:
     """`name_source` returns the object behind an EndpointRecordSet, as in `Ingress shop/web`, or None if it is unknown."""
 
@@ -168,114 +224,100 @@ class Observer:
         adopts: bool = False,
     ) -> Observation:
         """Describe a change to the published records. `item` is the latest one that the ZoneUnit has had."""
-        claim, generation = self._informers.record_sets.get(key), item.observed_generation if item else 0
-        meta = self._find_metadata(key, claim, generation, is_removal=not new)
-        is_local = claim is None or zone_key_of(claim).namespace == key.namespace
-        derivation = find_derivation(meta.labels, (new or old or {})["type"], is_local=is_local)
-        source = self._find_source(meta, derivation)
-        is_disabled = new is None and _is_disabled(claim)
+        origin = self._find_origin(key, item, (new or old or {})["type"], is_removal=new is None)
         if new is None:
-            write = self._trace_removal(claim, meta, source, is_disabled=is_disabled)
+            write = self._trace_removal(origin)
+            change = _as_removal(self._attribute(origin, write, old, new), origin, was_proxied=was_proxied)
         else:
-            write = self._trace_edit(claim, meta, generation, old or {}, new, derivation)
-        forced = source if write.stamp and DYNAMIC_LABEL in meta.labels else None
-        source = None if forced else source
-        is_incidental = not source and write.author != EVICTION and _is_switch_of_fallback(claim, old, new)
-        change = RecordChange(
-            namespace=key.namespace,
-            record_set=key.name,
+            write = self._trace_edit(origin, old or {}, new)
+            change = _as_edit(self._attribute(origin, write, old, new), origin, was_proxied=was_proxied, adopts=adopts)
+        return Observation(change, self._written_at.pop(key, system.monotonic()), write.stamp)
+
+    def _find_origin(self, key: ObjectKey, item: UnitRecordSet | None, kind: str, *, is_removal: bool) -> _Origin:
+        claim = self._informers.record_sets.get(key)
+        meta = self._find_metadata(key, claim, _generation_of(item), is_removal=is_removal)
+        is_local = claim is None or _is_local(claim)
+        derivation = find_derivation(meta.labels, kind, is_local=is_local)
+        return _Origin(key, item, claim, meta, is_local, derivation, self._find_source(meta, derivation))
+
+    def _attribute(self, origin: _Origin, write: _Write, old: Content | None, new: Content | None) -> RecordChange:
+        """Return a change with the fields that say who has made it."""
+        # The update gateway writes no stamp. So a stamp on the record of an update key means that a person has
+        # forced the change, and the key is not its source.
+        is_forced = write.stamp is not None and DYNAMIC_LABEL in origin.meta.labels
+        source = None if is_forced else origin.source
+        is_incidental = not source and write.author != EVICTION and _is_switch_of_fallback(origin.claim, old, new)
+        return RecordChange(
+            namespace=origin.key.namespace,
+            record_set=origin.key.name,
             author=self._authors.check(write.author),
-            user=self._authors.find_user(meta) if write.is_requested else None,
+            user=self._authors.find_user(origin.meta) if write.is_requested else None,
             source=source,
-            forced=forced,
-            tenant=item.tenant_namespace if item else None,
+            forced=origin.source if is_forced else None,
+            tenant=origin.item.tenant_namespace if origin.item else None,
             old=old,
             new=new,
-            disabled=is_disabled or None,
-            proxied=(new is None and _has_chosen_proxy(claim)) or was_proxied,
-            adopts=bool((old is None or adopts) and not source and item and item.adoption) or None,
-            released=bool(new is None and item and item.kept) or None,
             incidental=is_incidental or None,
-            before=_declare(meta, has_labels=is_local) if not (source or new or is_disabled) and meta.uid else None,
-            after=_declare(meta) if not (source or old) else None,
         )
-        return Observation(change, self._written_at.pop(key, system.monotonic()), write.stamp)
 
     def describe_unpublished(self, change: Change[RecordSet], *, is_published: bool) -> Observation | None:
         """Describe a write of a RecordSet by what DNS will not show of it, or return None if DNS shows all of it."""
-        old = change.old if change.old and not change.old.deleting else None
-        new = change.new if change.new and not change.new.deleting else None
-        if change.old is None and new is None:  # It was deleted before this manager first saw it.
-            old = change.new
-        claim, latest = new or old, change.new or change.old
-        if claim is None or latest is None or not (_is_manual(claim) or DYNAMIC_LABEL in claim.meta.labels):
+        versions = _Versions.of(change)
+        if versions is None or not _may_be_edited_by_hand(versions.claim):
             return None
-        is_local = zone_key_of(claim).namespace == claim.meta.namespace
-        is_edited = old is None or new is None or old.meta.generation != new.meta.generation
-        is_waiting = not is_published and _is_fallback(claim)
-        was_hidden = old is not None and (is_waiting or bool(old.spec.disabled))
-        is_hidden = new is not None and (is_waiting or bool(new.spec.disabled))
-        has_content = is_local and is_edited and (was_hidden or (old is None and is_hidden))
-        has_notes = old is not None and new is not None and _notes(old) != _notes(new) and (is_local or is_published)
+        claim = versions.claim
+        # The history is stored in the Zone's namespace, so it gets nothing about a tenant's unpublished records.
+        has_content = _is_local(claim) and _edits_hidden_content(versions, is_published=is_published)
+        has_notes = versions.has_new_notes and (_is_local(claim) or is_published)
         if not (has_content or has_notes):
             return None
 
-        before = _declare(old.meta, has_labels=new is None, hidden=old if has_content else None) if old else None
-        after = _declare(new.meta, hidden=new if has_content and is_hidden else None) if new else None
-        author, stamp = _trace_unpublished(old, new, latest, is_edited=is_edited)
+        author, stamp = _trace_unpublished(versions)
         forced = self._find_source(claim.meta, None)
-        if forced and not stamp:
+        if forced and not stamp:  # The update key has written its own record.
             return None
         described = RecordChange(
             namespace=claim.meta.namespace,
             record_set=claim.meta.name,
             author=self._authors.check(author),
-            user=self._authors.find_user(latest.meta) if change.new else None,
+            user=self._authors.find_user(versions.latest.meta) if change.new else None,
             forced=forced,
             subject={"name": claim.spec.name, "type": str(claim.spec.type)},
-            proxied=(has_content and _has_chosen_proxy(old)) or None,
-            before=before,
-            after=after,
+            proxied=(has_content and _has_chosen_proxy(versions.old)) or None,
+            before=_declare_before(versions, has_content=has_content),
+            after=_declare_after(versions, has_content=has_content, is_published=is_published),
         )
         return Observation(described, system.monotonic(), stamp)
 
-    def _trace_removal(
-        self, claim: RecordSet | None, meta: ObjectMeta, source: str | None, *, is_disabled: bool
-    ) -> _Write:
+    def _trace_removal(self, origin: _Origin) -> _Write:
+        claim, meta = origin.claim, origin.meta
+        is_disabled = _is_disabled(claim)
         if claim is not None and self._is_evicted(claim):
             author = EVICTION
         elif is_disabled:
             author = _find_editor(meta, {}, {"disabled": True})
         else:
-            author = meta.annotations.get(DELETED_BY_ANNOTATION, source or "")
+            author = meta.annotations.get(DELETED_BY_ANNOTATION, origin.source or "")
         is_requested = is_disabled or meta.deleting
         stamp = find_stamp(meta, str(meta.generation) if is_disabled else DELETION)
         stamp = stamp if is_requested or claim is None else None
-        return _Write(
-            stamp.client if stamp and (not author or DYNAMIC_LABEL in meta.labels) else author, is_requested, stamp
-        )
+        if stamp and (not author or DYNAMIC_LABEL in meta.labels):
+            author = stamp.client
+        return _Write(author, is_requested, stamp)
 
-    def _trace_edit(
-        self,
-        claim: RecordSet | None,
-        meta: ObjectMeta,
-        generation: int,
-        old: Content,
-        new: Content,
-        derivation: Derivation | None,
-    ) -> _Write:
+    def _trace_edit(self, origin: _Origin, old: Content, new: Content) -> _Write:
+        claim, meta = origin.claim, origin.meta
         # After a restore, the ZoneUnit has the generations of the backup.
-        is_requested = meta.generation == generation or (
+        is_requested = meta.generation == _generation_of(origin.item) or (
             claim is not None and meta is claim.meta and _content(claim) == new
         )
-        source = self._find_source(meta, derivation)
         stamp = find_stamp(meta, str(meta.generation)) if is_requested or claim is None else None
-        if stamp and (not source or DYNAMIC_LABEL in meta.labels):
+        if stamp and (not origin.source or DYNAMIC_LABEL in meta.labels):
             author = stamp.client
         elif self._authors.trusts_users and not is_requested:
             author = ""  # The metadata describes another edit, which may be another user's.
         else:
-            author = _find_editor(meta, old, new) if derivation is None else source or ""
+            author = _find_editor(meta, old, new) if origin.derivation is None else origin.source or ""
         return _Write(author, is_requested, stamp)
 
     def _find_metadata(
@@ -303,6 +345,37 @@ def _update(observation: Observation, **fields: object) -> Observation:
     return replace(observation, change=observation.change.model_copy(update=fields))
 
 
+def _as_removal(change: RecordChange, origin: _Origin, *, was_proxied: bool | None) -> RecordChange:
+    """Add what an undo needs to bring back records that are no longer published."""
+    is_disabled = _is_disabled(origin.claim)
+    # A disabled RecordSet still has its metadata, and a source generates its RecordSet again.
+    needs_metadata = not is_disabled and not change.source and bool(origin.meta.uid)
+    details = {
+        "disabled": is_disabled or None,
+        "proxied": _has_chosen_proxy(origin.claim) or was_proxied,
+        "released": bool(origin.item and origin.item.kept) or None,
+        "before": _declare(origin.meta, has_labels=origin.is_local) if needs_metadata else None,
+    }
+    return change.model_copy(update=details)
+
+
+def _as_edit(change: RecordChange, origin: _Origin, *, was_proxied: bool | None, adopts: bool) -> RecordChange:
+    """Add what an undo needs to take back new or changed records."""
+    is_new = change.old is None
+    is_hand_written = not change.source
+    has_adoption = bool(origin.item and origin.item.adoption)
+    details = {
+        "proxied": was_proxied,
+        "adopts": (is_hand_written and has_adoption and (is_new or adopts)) or None,
+        "after": _declare(origin.meta) if is_hand_written and is_new else None,
+    }
+    return change.model_copy(update=details)
+
+
+def _generation_of(item: UnitRecordSet | None) -> int:
+    return item.observed_generation if item else 0
+
+
 def _judged_generation(claim: RecordSet) -> int:
     accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
     return (accepted.observed_generation or 0) if accepted else 0
@@ -314,14 +387,39 @@ def _has_new_minimum_ttl(earlier: UnitRecordSet, item: UnitRecordSet) -> bool:
     return is_unedited and earlier.ttl != item.ttl and bool(earlier.declared_ttl or item.declared_ttl)
 
 
-def _trace_unpublished(
-    old: RecordSet | None, new: RecordSet | None, latest: RecordSet, *, is_edited: bool
-) -> tuple[str, Stamp | None]:
-    """Return the author and the stamp of a write that only the RecordSet shows. `new` is None after a deletion."""
+def _is_hidden(version: RecordSet | None, versions: _Versions, *, is_published: bool) -> bool:
+    """Return whether DNS does not show one of the `versions`, because it is disabled or is a waiting fallback."""
+    is_waiting = not is_published and _is_fallback(versions.claim)
+    return version is not None and (is_waiting or bool(version.spec.disabled))
+
+
+def _edits_hidden_content(versions: _Versions, *, is_published: bool) -> bool:
+    """Return whether a write creates, changes or deletes content that DNS does not show."""
+    return versions.is_edited and _is_hidden(versions.old or versions.new, versions, is_published=is_published)
+
+
+def _declare_before(versions: _Versions, *, has_content: bool) -> Declaration | None:
+    old = versions.old
+    if old is None:
+        return None
+    return _declare(old.meta, has_labels=versions.new is None, hidden=old if has_content else None)
+
+
+def _declare_after(versions: _Versions, *, has_content: bool, is_published: bool) -> Declaration | None:
+    new = versions.new
+    if new is None:
+        return None
+    is_hidden = has_content and _is_hidden(new, versions, is_published=is_published)
+    return _declare(new.meta, hidden=new if is_hidden else None)
+
+
+def _trace_unpublished(versions: _Versions) -> tuple[str, Stamp | None]:
+    """Return the author and the stamp of a write that only the RecordSet shows."""
+    old, new, latest = versions.old, versions.new, versions.latest
     if new is None:
         stamp = find_stamp(latest.meta, DELETION)
         return (latest.meta.annotations.get(DELETED_BY_ANNOTATION, ""), stamp) if stamp else ("", None)
-    if is_edited:
+    if versions.is_edited:
         stamp = find_stamp(latest.meta, str(new.meta.generation))
         return (stamp.client, stamp) if stamp else (_find_editor(new.meta, {}, new.spec.dump()), None)
     stamp = find_stamp(latest.meta, NOTES)
@@ -347,11 +445,23 @@ def _declare(meta: ObjectMeta, *, has_labels: bool = False, hidden: RecordSet | 
     )
 
 
+def _unless_deleting(claim: RecordSet | None) -> RecordSet | None:
+    return None if claim is None or claim.deleting else claim
+
+
+def _is_local(claim: RecordSet) -> bool:
+    return zone_key_of(claim).namespace == claim.meta.namespace
+
+
 def _is_manual(claim: RecordSet) -> bool:
     if not claim.meta.labels:
         return not claim.meta.owner_uids
-    is_local = zone_key_of(claim).namespace == claim.meta.namespace
-    return _find_source(claim.meta, find_derivation(claim.meta.labels, claim.spec.type, is_local=is_local)) is None
+    derivation = find_derivation(claim.meta.labels, claim.spec.type, is_local=_is_local(claim))
+    return _find_source(claim.meta, derivation) is None
+
+
+def _may_be_edited_by_hand(claim: RecordSet) -> bool:
+    return _is_manual(claim) or DYNAMIC_LABEL in claim.meta.labels
 
 
 def _is_fallback(claim: RecordSet) -> bool:
