@@ -52,6 +52,11 @@ class Adoptions:
     targets: dict[ObjectKey, Target | None]
     skipped: list[CommandError]
 
+    @property
+    def contents(self) -> dict[ObjectKey, Content]:
+        """The content with which each RecordSet is released."""
+        return {key: target.content for key, target in self.targets.items() if target and target.content}
+
 
 def find_adoptions(
     zone: StoredZone,

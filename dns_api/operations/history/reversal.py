@@ -23,6 +23,8 @@ from lib.zonemodel.policies import find_rival_values
 from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from lib.zonemodel.records.rdata import canonical_rdata, format_rdata
 
+type _Values = dict[bytes, bytes]
+
 Subject = tuple[str, str, str]
 """The namespace, name and type of a record set. Its RecordSet may have been deleted and created under another name."""
 _NOTHING: Final = Target(keeps_content=True)
@@ -216,37 +218,57 @@ def _require_same_notes(steps: Sequence[RecordChange], record: Record) -> None:
 
 
 def _reverse(record: Record, before: _State, after: _State, current: _State) -> _State:
-    kind = record.type
-    added, removed = (
-        first.values.keys() - second.values.keys() for first, second in ((after, before), (before, after))
-    )
-    if gone := sorted(added - current.values.keys()):
-        raise ConflictError(f"its value {format_rdata(kind.code, after.values[gone[0]])} is gone")
-    if any(each.is_routed for each in (before, after, current)) and (added or removed or not after.exists):
-        raise ConflictError("its routing or its alias has been edited since")
-    kept = {key: each for key, each in current.values.items() if key not in added}
-    returning = {key: each for key, each in before.values.items() if key in removed and key not in kept}
-    later = [each for key, each in kept.items() if key not in after.values]
-    if rival := find_rival_values(record.fqdn, kind, returning.values(), later):
-        raise ConflictError(f"its earlier value cannot stand beside {format_rdata(kind.code, rival)}")
+    """Take the step from `before` to `after` out of `current`, and keep the later edits. Raises ConflictError."""
+    kept, returning = _reverse_values(record, before, after, current)
+    later = [value for key, value in kept.items() if key not in after.values]
+    if rival := find_rival_values(record.fqdn, record.type, returning.values(), later):
+        raise ConflictError(f"its earlier value cannot stand beside {format_rdata(record.type.code, rival)}")
 
-    fields = dict(current.fields)
-    for name in before.fields.keys() | after.fields.keys() if before.exists and after.exists else ():
-        old, new = before.fields.get(name), after.fields.get(name)
-        if old != new:
-            if current.fields.get(name) not in (old, new):
-                raise ConflictError(f"{_label(name)} has been changed again")
-            fields[name] = old
+    fields = _reverse_fields(before, after, current)
     would_disable_later = later and fields["disabled"] and not current.fields["disabled"]
     returns_in_other_state = returning and not after.exists and before.fields["disabled"] != fields["disabled"]
     if would_disable_later or returns_in_other_state:
         raise ConflictError("it has other values now, and only a whole record set can be disabled")
     if not (kept or returning or current.is_routed):
-        changed = [name for name in current.fields if current.fields[name] != after.fields.get(name)]
-        raise ConflictError(
-            f"{_label(changed[0])} has been changed since" if changed else "it would have no value left"
-        )
+        raise ConflictError(_explain_emptied(after, current))
     return _State(kept | returning, fields)
+
+
+def _reverse_values(record: Record, before: _State, after: _State, current: _State) -> tuple[_Values, _Values]:
+    """Return the current values that stay, and the earlier values that return."""
+    added = after.values.keys() - before.values.keys()
+    removed = before.values.keys() - after.values.keys()
+    if gone := sorted(added - current.values.keys()):
+        raise ConflictError(f"its value {format_rdata(record.type.code, after.values[gone[0]])} is gone")
+    is_routed = before.is_routed or after.is_routed or current.is_routed
+    if is_routed and (added or removed or not after.exists):
+        raise ConflictError("its routing or its alias has been edited since")
+    kept = {key: value for key, value in current.values.items() if key not in added}
+    returning = {key: value for key, value in before.values.items() if key in removed and key not in kept}
+    return kept, returning
+
+
+def _reverse_fields(before: _State, after: _State, current: _State) -> dict[str, Any]:
+    """Return the current settings, such as the TTL, with the earlier value of each one that the action has changed."""
+    fields = dict(current.fields)
+    if not (before.exists and after.exists):
+        return fields
+    for name in before.fields.keys() | after.fields.keys():
+        old, new = before.fields.get(name), after.fields.get(name)
+        if old == new:
+            continue
+        if current.fields.get(name) not in (old, new):
+            raise ConflictError(f"{_label(name)} has been changed again")
+        fields[name] = old
+    return fields
+
+
+def _explain_emptied(after: _State, current: _State) -> str:
+    """Say why a record set that the undo would leave without values is not deleted."""
+    for name, value in current.fields.items():
+        if value != after.fields.get(name):
+            return f"{_label(name)} has been changed since"
+    return "it would have no value left"
 
 
 def _require_origins_hidden(target: Target, record: Record, states: Sequence[_State], wanted: _State) -> None:

@@ -1,6 +1,6 @@
 """Proposing a return of a zone's records to an earlier state, for a rollback and for the undoing of one action."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final, override
@@ -125,6 +125,10 @@ class Present:
             key: each for key, each in self.records.items() if each.zone_key == self.zone.key and not each.meta.deleting
         }
 
+    @property
+    def has_tenants(self) -> bool:
+        return bool(self.namespaces - {self.zone.key.namespace})
+
     @classmethod
     async def read(cls, client: Client, zone: StoredZone, namespaces: set[str]) -> Present:
         records, readable = dict[ObjectKey, Record](), set[str]()
@@ -163,14 +167,32 @@ async def plan_restoration(
     """Plan to give RecordSets the state that they had after `revision`."""
     client, zone = reader.client, present.zone
     planner = Planner(zone, present.records, history, revision, await read_glue(client, zone))
-    # A namespace that contains the Zone or a RecordSet exists, so only the other namespaces need a request.
-    empty = present.readable - {each.namespace for each in (zone.key, *present.records)}
-    deleted = {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
-    own = present.own
-    adoptions = find_adoptions(zone, targets, own, history, revision)
+    adoptions = find_adoptions(zone, targets, present.own, history, revision)
     # A RecordSet that is gone has either been released already, or has taken its records with it.
-    adoptions.targets.update(dict.fromkeys(history.released.intersection(adoptions.targets).difference(own)))
-    for name, target in sorted({**targets, **adoptions.targets}.items(), key=lambda each: each[0]):
+    for name in history.released.intersection(adoptions.targets).difference(present.own):
+        adoptions.targets[name] = None
+    planned = await _plan_changes(client, planner, history, present, {**targets, **adoptions.targets})
+    changes, unkeyed = await _give_up_forbidden_keys(client, planned)
+
+    rejections = await _find_rejections(reader, changes) if present.has_tenants else {}
+    accepted = [change for change in changes if change.record.key not in rejections]
+    skipped = [*adoptions.skipped, *planner.skipped, *unkeyed, *map(CommandError, rejections.values())]
+
+    written = {change.record.key for change in changes}
+    adopted = adoptions.contents
+    releases = _plan_releases(present, adopted, accepted, written)
+    earlier = _find_restored_earlier(present, targets, handled=written | adopted.keys())
+    held = await _find_still_served(reader, zone, targets)
+    return Restoration(accepted, releases, skipped, AwaitRecords.if_unfinished(zone, [*earlier, *held]))
+
+
+async def _plan_changes(
+    client: Client, planner: Planner, history: History, present: Present, targets: Mapping[ObjectKey, Target | None]
+) -> list[Change]:
+    """Return the changes that reach the targets. `planner` collects the targets that are out of the user's reach."""
+    deleted = await _find_deleted_namespaces(client, present)
+    for name in sorted(targets):
+        target = targets[name]
         if target is None:
             continue
         if name.namespace in deleted:
@@ -180,26 +202,38 @@ async def plan_restoration(
         else:
             reason = f"you cannot read the records in namespace {name.namespace}"
             planner.skip(content_of(history.items.get(name)), target.content, reason)
-    changes, unkeyed = await _give_up_forbidden_keys(client, planner.finish())
+    return planner.finish()
 
-    is_shared = bool(present.namespaces - {zone.key.namespace})
-    rejections = await _find_rejections(reader, changes) if is_shared else {}
-    accepted = [each for each in changes if each.record.key not in rejections]
-    skipped = [*adoptions.skipped, *planner.skipped, *unkeyed, *map(CommandError, rejections.values())]
 
-    adopted = {name: each.content for name, each in adoptions.targets.items() if each and each.content}
-    subjects = {(each["name"], each["type"]) for each in adopted.values()}
-    restored = [each.new for each in accepted if each.new and (each.new.name, each.new.type) in subjects]
-    written = {each.record.key for each in changes}
+async def _find_deleted_namespaces(client: Client, present: Present) -> set[str]:
+    # A namespace that contains the Zone or a RecordSet exists, so only the other namespaces need a request.
+    empty = present.readable - {key.namespace for key in (present.zone.key, *present.records)}
+    return {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
+
+
+def _plan_releases(
+    present: Present, adopted: Mapping[ObjectKey, Content], accepted: Sequence[Change], written: Set[ObjectKey]
+) -> list[ReleaseRecords]:
+    """Return the step that releases the `adopted` RecordSets once they have their original content, if there are any."""
+    subjects = {(content["name"], content["type"]) for content in adopted.values()}
+    restored = [change.new for change in accepted if change.new and (change.new.name, change.new.type) in subjects]
+    own = present.own
     unchanged = [own[name] for name in adopted if name in own and name not in written]
-    release = ReleaseRecords(zone, unchanged, restored, FIELD_MANAGER)
-    untouched = (present.records.get(name) for name in targets if name not in written and name not in adopted)
-    earlier = [each for each in untouched if each and _is_from_earlier_run(each, zone)]
-    # A record that should be absent is still served if its deletion is held.
-    absent = {name for name, each in targets.items() if each.content is None and not each.keeps_content}
-    held = (Record(each, zone.domain) for each in await list_held_deletions(reader, [zone]))
-    waits = AwaitRecords.if_unfinished(zone, [*earlier, *(each for each in held if each.key in absent)])
-    return Restoration(accepted, [] if release.is_empty else [release], skipped, waits)
+    release = ReleaseRecords(present.zone, unchanged, restored, FIELD_MANAGER)
+    return [] if release.is_empty else [release]
+
+
+def _find_restored_earlier(present: Present, targets: Iterable[ObjectKey], handled: Set[ObjectKey]) -> list[Record]:
+    """Return the RecordSets that an interrupted run has already written. They may not be served yet."""
+    untouched = (present.records.get(name) for name in targets if name not in handled)
+    return [record for record in untouched if record and _is_from_earlier_run(record, present.zone)]
+
+
+async def _find_still_served(reader: Reader, zone: StoredZone, targets: Mapping[ObjectKey, Target]) -> list[Record]:
+    """Return the records that should be absent, but are still served because their deletion is held."""
+    absent = {name for name, target in targets.items() if target.content is None and not target.keeps_content}
+    held = (Record(manifest, zone.domain) for manifest in await list_held_deletions(reader, [zone]))
+    return [record for record in held if record.key in absent]
 
 
 async def _give_up_forbidden_keys(client: Client, changes: list[Change]) -> tuple[list[Change], list[CommandError]]:
