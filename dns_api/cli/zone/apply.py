@@ -59,6 +59,13 @@ class ImportReport:
     position: str = "before anything was changed"
     inexact: list[CommandError] = field(default_factory=list)
 
+    def add_problems(self, result: ZoneImport) -> None:
+        for line in format_problems(result):
+            if FROM_CLIPBOARD in line:  # The report comes after the writes, and such a value may replace a working one.
+                typer.echo(line, err=True)
+            else:
+                self.problems.append(line)
+
     def refuse(self, result: ZoneImport) -> None:
         self.inexact += map(CommandError, format_problems(result))
 
@@ -126,11 +133,7 @@ async def apply_import(
     if imported is None:
         return report.refusal
     result = imported.result
-    for line in format_problems(result):
-        if FROM_CLIPBOARD in line:  # The report comes after the writes, and such a value may replace a working one.
-            typer.echo(line, err=True)
-        else:
-            report.problems.append(line)
+    report.add_problems(result)
     if save:
         zone_manifests = tuple(imported.proposal.manifests) or result.zone_manifests
         save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)
@@ -138,30 +141,16 @@ async def apply_import(
     leftovers = list_leftovers(result)
     with omit_repeats([*result.warnings, *result.relative_warnings]):
         plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
-        typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
-        for text in plan.harms:  # The question about these comes before the report.
-            typer.echo(f"warning: {escape_line(text)}", err=True)
-        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings if each not in plan.harms)
+        _show_plan(plan, options, report)
         plan.require_acceptable()
         _suggest_zone_dir(imported)
-        pruning_error = find_excessive_pruning(imported, options)
-        if pruning_error and (options.dry_run or options.yes):
-            raise pruning_error
+        was_asked = _require_consent(imported, plan, options)
         if options.dry_run:
             return replace(preview(plan), leftovers=leftovers, notes=["nothing was changed because of --dry-run"])
         confirmed = None
-        if pruning_error:
-            _confirm(f"This deletes {imported.pruned}. Continue?", pruning_error)
-        if question := "" if options.yes else ask_if_harmful(plan):
-            _confirm(
-                question, CommandError("nothing was changed in this zone", "use --yes to continue without a prompt")
-            )
-        if pruning_error or question:
+        if was_asked:  # The zone may have changed while the prompt was open.
             confirmed = plan.token
-            with listen(lambda _: None):  # The first review has shown its notices.
-                reader = CachingReader(client, request.namespace)
-                imported = await propose_import(reader, source, request, options)
-                plan = await review(reader, imported.proposal, is_thorough=False)
+            imported, plan = await _plan_again(client, source, request, options)
         report.position = f"in {result.domain}, before its first record set was saved"
         with report.track_progress(result.domain) as on_progress:
             outcome = await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan, confirmed)
@@ -170,13 +159,50 @@ async def apply_import(
     if imported.deferred:
         return join_results([outcome, await apply_import(client, source, request, options, report)])
 
-    with report.track_progress(result.domain) as on_progress:
-        comparison = await verify_import(client, imported, options.verify, on_progress)
-    report.position = f"after {result.domain} was imported"
     totals = list(format_summary(result, "imported", plan.proposal.removed_values))
-    outcome = replace(outcome, leftovers=leftovers, notes=totals)
+    return await _verify(client, imported, replace(outcome, leftovers=leftovers, notes=totals), options, report)
+
+
+def _show_plan(plan: Plan, options: ApplyOptions, report: ImportReport) -> None:
+    typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
+    for text in plan.harms:  # The question about these comes before the report.
+        typer.echo(f"warning: {escape_line(text)}", err=True)
+    report.problems += (f"warning: {escape_line(text)}" for text in plan.warnings if text not in plan.harms)
+
+
+def _require_consent(imported: ProposedImport, plan: Plan, options: ApplyOptions) -> bool:
+    """Raise CommandError unless the user agrees to the harm that a plan does. Return whether the user was asked."""
+    pruning_error = find_excessive_pruning(imported, options)
+    if options.dry_run or options.yes:
+        if pruning_error:  # Only --max-prune allows this without a prompt.
+            raise pruning_error
+        return False
+    if pruning_error:
+        _confirm(f"This deletes {imported.pruned}. Continue?", pruning_error)
+    if question := ask_if_harmful(plan):
+        _confirm(question, CommandError("nothing was changed in this zone", "use --yes to continue without a prompt"))
+    return bool(pruning_error or question)
+
+
+async def _plan_again(
+    client: Client, source: SourceZone, request: ZoneRequest, options: ApplyOptions
+) -> tuple[ProposedImport, Plan]:
+    with listen(lambda _: None):  # The first review has shown its notices.
+        reader = CachingReader(client, request.namespace)
+        imported = await propose_import(reader, source, request, options)
+        return imported, await review(reader, imported.proposal, is_thorough=False)
+
+
+async def _verify(
+    client: Client, imported: ProposedImport, outcome: Result, options: ApplyOptions, report: ImportReport
+) -> Result:
+    """Compare the answers of the name servers with the source. If they differ, the import is still pending."""
+    domain = imported.result.domain
+    with report.track_progress(domain) as on_progress:
+        comparison = await verify_import(client, imported, options.verify, on_progress)
+    report.position = f"after {domain} was imported"
     if comparison is not None and _report_comparison(comparison, imported):
-        error = NotInEffectError(f"the name servers of {result.domain} do not all answer as the source says")
+        error = NotInEffectError(f"the name servers of {domain} do not all answer as the source says")
         return replace(outcome, status=Status.PENDING, error=error)
     return outcome
 

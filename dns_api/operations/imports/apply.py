@@ -187,28 +187,42 @@ async def propose_import(
         ZoneImportError: The source cannot be expressed as a zone.
         KubeError: A request failed.
     """
-    request = replace(
-        request, apex=requested_apex(source, request), adopted_id=_cloud_zone_id(source, request, options)
-    )
+    apex = requested_apex(source, request)
+    request = replace(request, apex=apex, adopted_id=_cloud_zone_id(source, request, options))
     if source.is_fragment and options.zone is None:
         await _require_existing(reader.client, request)
     destination = await find_destination(reader.client, request, options)
-    if source.is_fragment and options.prune and destination.zone.key.namespace != request.namespace:
+    is_shared_with_team = destination.zone.key.namespace != request.namespace
+    if source.is_fragment and options.prune and is_shared_with_team:
         source = _as_teams_records(source)
+
     conversion = await convert_source(reader, source, request, options, destination)
-    result, editor = conversion.result, conversion.editor
-    if source.is_fragment:
-        result = await reader.compute(partial(merge_fragment, result, source.default_ttl_sets, editor))
-    result = await reader.compute(partial(merge_proxy_settings, result, source, editor))
+    conversion = await _merge_with_existing(reader, source, conversion)
     is_own_listing = _is_own_listing(source, destination.zone)
     planned = await reader.compute(
-        partial(plan_records, result, editor, prune=options.prune, is_own_listing=is_own_listing)
+        partial(plan_records, conversion.result, conversion.editor, prune=options.prune, is_own_listing=is_own_listing)
     )
-    imported = await propose_changes(reader, replace(conversion, result=result), planned, options)
-    if not options.prune or not planned.changes:
-        return imported
-    edits = await read_latest_edits(reader.client, destination.zone)
-    taken_back = list(describe_taken_back(edits, planned.changes, options.field_manager))
+    imported = await propose_changes(reader, conversion, planned, options)
+    if options.prune and planned.changes:
+        return await _note_edits_taken_back(reader.client, imported, planned.changes, options.field_manager)
+    return imported
+
+
+async def _merge_with_existing(reader: Reader, source: SourceZone, conversion: Conversion) -> Conversion:
+    """Complete the converted RecordSets with what the zone has now and the source does not state."""
+    result = conversion.result
+    if source.is_fragment:
+        result = await reader.compute(partial(merge_fragment, result, source.default_ttl_sets, conversion.editor))
+    result = await reader.compute(partial(merge_proxy_settings, result, source, conversion.editor))
+    return replace(conversion, result=result)
+
+
+async def _note_edits_taken_back(
+    client: Client, imported: ProposedImport, changes: Sequence[Change], field_manager: str
+) -> ProposedImport:
+    """Add a note about the edits of others that the import reverts."""
+    edits = await read_latest_edits(client, imported.zone)
+    taken_back = list(describe_taken_back(edits, changes, field_manager))
     # The history can catch up between a plan and its confirmation.
     proposal = replace(imported.proposal, notes=[*imported.proposal.notes, *taken_back], changing_notes=taken_back)
     return replace(imported, proposal=proposal)
