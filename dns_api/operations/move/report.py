@@ -7,7 +7,7 @@ from controllers.api.move import MovePhase, MoveStep
 from controllers.api.traits import traits_of
 from controllers.api.zone import pending_move
 from dns_api.operations.move.outside import Outside, describe_stale, describe_unimported
-from dns_api.operations.move.places import read_active, read_standby
+from dns_api.operations.move.places import Side, read_active, read_standby
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.moves import current_status, describe_move
 from dns_api.operations.read.objects import StoredZone
@@ -46,30 +46,51 @@ def require_move(zone: StoredZone) -> None:
 async def report_move(reader: Reader, zone: StoredZone) -> MoveReport:
     """Combine the Zone's status with what only a client can find out. Raises CommandError if it has no move."""
     require_move(zone)
-    status, pending = current_status(zone), pending_move(zone)
+    status = current_status(zone)
+    pending = pending_move(zone)
     is_open = pending is not None and pending.step is MoveStep.PREPARE
     report = MoveReport(describe_move(zone), status.problems if status else (), is_open)
-    if not is_open or status is None or status.phase is not MovePhase.READY or status.problems:
-        return report
+    is_published = status is not None and status.phase is MovePhase.READY and not status.problems
+    if is_open and is_published:
+        return await _check_readiness(reader, zone, report)
+    return report
+
+
+async def _check_readiness(reader: Reader, zone: StoredZone, report: MoveReport) -> MoveReport:
+    """Complete the report of a move whose RecordSets are all published at the new place.
+
+    The move controller copies only RecordSets. Either place can also have records that were made by hand.
+    """
     new = await read_standby(reader.client, zone)
     if new is None:
         note = "The same servers keep answering. If their names change, update a manual delegation after you finish."
         return replace(report, summary=f"{report.summary} {note}", is_ready=True)
 
-    old, outside = await read_active(reader.client, zone), await Outside.open(reader, zone)
+    old = await read_active(reader.client, zone)
+    outside = await Outside.open(reader, zone)
     at_new = await outside.find_undeclared(new) or Unmanaged()
     warnings = [describe_stale(new, at_new.hand_made)] if at_new.hand_made else []
-    is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
-    at_old = Unmanaged() if is_declared else await outside.find_undeclared(old)
-    if at_old is None:
+    lost = await _find_lost(outside, old, at_new)
+    if lost is None:
         warnings += await describe_unimported(reader.client, old, None)
-    # Records that were left behind by an earlier move, or copied by hand, do not go offline.
-    elif (lost := at_old.without(set(at_new.names))).names:
+    elif lost.names:
         summary = f"{zone.domain} is published at {new.location}, but some records would stay behind."
-        report, texts = replace(report, summary=summary), await describe_unimported(reader.client, old, lost)
-        # A cloud can have records that cannot be imported or deleted, so only the owner can decide about those.
+        report = replace(report, summary=summary)
+        unimported = await describe_unimported(reader.client, old, lost)
         if uses_own_server(old.zone):
-            return replace(report, warnings=warnings, problems=texts)
-        warnings += texts
+            return replace(report, warnings=warnings, problems=unimported)
+        # A cloud can have records that cannot be imported or deleted, so only the owner can decide about those.
+        warnings += unimported
     delegation = None if has_automatic_delegation(zone) else await outside.read_delegation(new)
     return replace(report, is_ready=True, warnings=warnings, delegation=delegation)
+
+
+async def _find_lost(outside: Outside, old: Side, at_new: Unmanaged) -> Unmanaged | None:
+    """Return the records without a RecordSet that only the old place has, or None if that place cannot be listed."""
+    if traits_of(old.zone.spec.provider.name).has_only_declared_records:
+        return Unmanaged()
+    at_old = await outside.find_undeclared(old)
+    if at_old is None:
+        return None
+    # The new place can have some of them from an earlier move, or as copies made by hand. Those do not go offline.
+    return at_old.without(set(at_new.names))
