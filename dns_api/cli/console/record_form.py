@@ -1,6 +1,8 @@
 """Adding a record, and editing or deleting the one that the field `key` names.
 
 The form is a page of its own, which records.js shows inside the table. A link can fill in any of its fields.
+`edit_record` reads what the form is about, and then deletes, saves or shows it. Saving builds a proposal, which
+review.py shows or carries out. record_fields.py converts between the form's texts and a RecordSet.
 """
 
 import re
@@ -51,6 +53,8 @@ from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import CORE_TYPES, RecordType
 
 _KEY: Final = re.compile(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*")
+_TYPES: Final = (*CORE_TYPES, ALIAS, *(kind for kind in RecordType if kind not in CORE_TYPES))
+"""The choices for the type, with the common ones first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +64,7 @@ class _Subject:
     Attributes:
         stored: The RecordSets that it edits: none for a new record, and two for most aliases.
         overridden: The derived record that the user wants to replace with one of the zone's own.
+        is_gone: The user wants to edit a record that no longer exists.
     """
 
     zone: StoredZone
@@ -68,6 +73,7 @@ class _Subject:
     namespace: str
     glue: Glue
     default_ttl_s: int
+    is_gone: bool
 
     @property
     def old(self) -> Record | None:
@@ -88,47 +94,76 @@ async def edit_record(request: Request) -> Page | Redirect:
         return await _delete(request, subject)
 
     stored = format_fields(subject.shown) if subject.shown else {}
-    form, errors = EditForm(request, stored, switches=["proxied"]), dict[str, str]()
+    form = EditForm(request, stored, switches=["proxied"])
     typed = _with_fixed_fields(form.values if request.is_post else {**stored, **request.form}, subject)
-    is_gone = "key" in request.form and subject.old is None
-    if form.can_save and not is_gone:
+    errors: dict[str, str] = {}
+    if form.can_save and not subject.is_gone:
         with collect_errors(errors):
             await require_write_access(request, subject.namespace)
-            if fields := await request.cluster.worker.run_in_thread(
-                lambda: parse_fields(typed, subject.zone, subject.shown, subject.default_ttl_s, errors)
-            ):
+            if fields := await _parse(request, subject, typed, errors):
                 return await _save(request, subject, fields)
+    return await _show_form(request, subject, form, typed, errors)
 
-    shown = {"form": typed, "old": subject.old, "overridden": subject.overridden, "is_gone": is_gone}
-    choices = {
-        "types": [*CORE_TYPES, ALIAS, *(each for each in RecordType if each not in CORE_TYPES)],
-        "replacing_types": replacing_types(subject.old),
-        "proxiable_types": sorted(PROXIABLE_TYPES | {ALIAS}),
-        "examples": EXAMPLES,
-        "ptr_choices": list(PtrChoice),
-        "default_ttl_s": subject.default_ttl_s,
-        "cancel": table_path(request, subject.zone),
-    }
-    choices |= await _describe(request, subject, typed)
-    return form.page("record", 409 if is_gone else None, zone=subject.zone, errors=errors, **choices, **shown)
+
+async def _parse(
+    request: Request, subject: _Subject, typed: dict[str, str], errors: dict[str, str]
+) -> RecordFields | None:
+    return await request.cluster.worker.run_in_thread(
+        lambda: parse_fields(typed, subject.zone, subject.shown, subject.default_ttl_s, errors)
+    )
+
+
+async def _show_form(
+    request: Request, subject: _Subject, form: EditForm, typed: dict[str, str], errors: dict[str, str]
+) -> Page:
+    return form.page(
+        "record",
+        409 if subject.is_gone else None,
+        zone=subject.zone,
+        form=typed,
+        errors=errors,
+        old=subject.old,
+        overridden=subject.overridden,
+        is_gone=subject.is_gone,
+        types=_TYPES,
+        replacing_types=replacing_types(subject.old),
+        proxiable_types=sorted(PROXIABLE_TYPES | {ALIAS}),
+        examples=EXAMPLES,
+        ptr_choices=list(PtrChoice),
+        default_ttl_s=subject.default_ttl_s,
+        cancel=table_path(request, subject.zone),
+        **await _describe(request, subject, typed),
+    )
 
 
 async def _read_subject(request: Request) -> _Subject:
-    cluster, zone = request.cluster, await request.cluster.zone(request.path)
-    old, neighbors = await _read_record(request, zone, request.field("key") or request.field("override"))
-    stored = with_other_half(old, neighbors) if old and request.field("key") else []
-    overridden = old if old and old.is_overridable and not stored else None
-    namespace = stored[0].key.namespace if stored else namespace_for_records(cluster, zone)
+    cluster = request.cluster
+    zone = await cluster.zone(request.path)
+    record, neighbors = await _read_record(request, zone, request.field("key") or request.field("override"))
+    stored: Sequence[Record] = []
+    overridden = None
+    if record and request.field("key"):
+        stored = with_other_half(record, neighbors)
+    elif record and record.is_overridable:
+        overridden = record
     zone_class = await read_zone_class(cluster.client, zone)
-    return _Subject(zone, stored, overridden, namespace, glue_of(zone_class, zone.domain), default_ttl_s(zone_class))
+    return _Subject(
+        zone,
+        stored,
+        overridden,
+        namespace=stored[0].key.namespace if stored else namespace_for_records(cluster, zone),
+        glue=glue_of(zone_class, zone.domain),
+        default_ttl_s=default_ttl_s(zone_class),
+        is_gone="key" in request.form and not stored,
+    )
 
 
 async def _read_record(request: Request, zone: StoredZone, key: str) -> tuple[Record | None, list[Record]]:
     """Return a record and all records at its name. They do not come from the cache, which can lag behind an edit."""
     cluster = request.cluster
-    manifest = (
-        await get_optional(cluster.client, RECORD_SETS, ObjectKey(*key.split("/"))) if _KEY.fullmatch(key) else None
-    )
+    if not _KEY.fullmatch(key):
+        return None, []
+    manifest = await get_optional(cluster.client, RECORD_SETS, ObjectKey(*key.split("/")))
     if manifest is None or zone_ref_key(manifest) != zone.key or manifest["metadata"].get("deletionTimestamp"):
         return None, []
     listed = await cluster.list_record_sets([zone.key], names=[manifest["spec"]["name"]])
@@ -139,7 +174,8 @@ async def _read_record(request: Request, zone: StoredZone, key: str) -> tuple[Re
 
 def _with_fixed_fields(values: dict[str, str], subject: _Subject) -> dict[str, str]:
     """Reset the fields that cannot be edited. An override keeps the name and the type of the derived record."""
-    form, shown = {"type": "A", **values}, subject.shown
+    form = {"type": "A", **values}
+    shown = subject.shown
     if shown and form["type"] not in replacing_types(subject.old):
         form["type"] = ALIAS if shown.alias else shown.type
     if subject.overridden:
@@ -175,8 +211,8 @@ async def _delete(request: Request, subject: _Subject) -> Page | Redirect:
 
 
 async def _save(request: Request, subject: _Subject, fields: RecordFields) -> Page | Redirect:
-    zone, table = subject.zone, table_path(request, subject.zone)
-    disabled = "disable" in request.form if request.form.keys() & {"disable", "enable"} else None
+    zone = subject.zone
+    disabled = _read_switch(request)
     is_rename = subject.old is not None and fields.name != subject.old.name
 
     async def propose(records: Sequence[Record]) -> Proposal:
@@ -186,31 +222,59 @@ async def _save(request: Request, subject: _Subject, fields: RecordFields) -> Pa
         return await request.cluster.worker.run_in_thread(lambda: build(subject, records, fields, disabled))
 
     proposal = await propose_at_names(request.cluster, zone, [fields.name], propose)
-    dialog = Dialog(table, zone, has_form=True, cancel=table, skips_routine=True)
+    review = review_rename if is_rename else review_change
+    return await review(request, proposal, _build_dialog(request, zone))
+
+
+def _read_switch(request: Request) -> bool | None:
+    """Return True if the user has pressed Disable, False for Enable, and None for any other button."""
+    if "disable" in request.form:
+        return True
+    return False if "enable" in request.form else None
+
+
+def _build_dialog(request: Request, zone: StoredZone) -> Dialog:
+    """Return the dialog for saving. It leads back to the table, or to an empty form if the user adds another record."""
+    table = table_path(request, zone)
+    next_page = table
     if "another" in request.form:
         kept = {name: request.field(name) for name in ("type", "ttl", "view") if request.field(name)}
-        dialog = replace(dialog, path=f"{zone_path(zone)}/record?{urlencode(kept)}")
-    return await (review_rename if is_rename else review_change)(request, proposal, dialog)
+        next_page = f"{zone_path(zone)}/record?{urlencode(kept)}"
+    return Dialog(next_page, zone, has_form=True, cancel=table, skips_routine=True)
 
 
 def _propose_edit(
     subject: _Subject, at_name: Sequence[Record], fields: RecordFields, disabled: bool | None
 ) -> Proposal:
-    records = subject.stored or at_name
-    if subject.old and fields.kind in replacing_types(subject.old):  # A CNAME replaces both A and AAAA records.
-        records = [subject.old if each.key == subject.old.key else each for each in at_name]
-    changes = build_changes(subject.editor(records), fields, subject.stored, subject.overridden)
+    editor = subject.editor(_select_affected(subject, at_name, fields))
+    changes = build_changes(editor, fields, subject.stored, subject.overridden)
     if disabled is not None:
-        for each in subject.stored:
-            subject.editor(at_name).switch(each, disabled)  # Another record may have taken its place.
+        for record in subject.stored:
+            # This only checks the switch. It raises if another record has taken the place of a disabled one.
+            subject.editor(at_name).switch(record, disabled)
         changes = with_switch(changes, disabled=disabled)
-    proposal = propose_edit(subject.zone, [each for each in changes if each.old != each.new], FIELD_MANAGER)
-    return proposal if subject.shown else replace(proposal, warnings=[*proposal.warnings, *_warn_of_unseen(changes)])
+    proposal = propose_edit(subject.zone, [change for change in changes if change.old != change.new], FIELD_MANAGER)
+    if subject.shown:
+        return proposal
+    return replace(proposal, warnings=[*proposal.warnings, *_warn_of_unseen(changes)])
+
+
+def _select_affected(subject: _Subject, at_name: Sequence[Record], fields: RecordFields) -> Sequence[Record]:
+    """Return the records that an edit can change or replace."""
+    old = subject.old
+    if old is None:
+        return at_name
+    if fields.kind in replacing_types(old):  # A CNAME replaces both A and AAAA records.
+        return [old if record.key == old.key else record for record in at_name]
+    return subject.stored
 
 
 def _warn_of_unseen(changes: Sequence[Change]) -> Iterator[str]:
     """Yield what an added value replaces in its record set. The form for a new record has not shown any of that."""
-    for old, new in ((each.old, each.new) for each in changes if each.old and each.new):
+    for change in changes:
+        old, new = change.old, change.new
+        if old is None or new is None:
+            continue
         if old.comment and old.comment != new.comment:
             yield f'{old} has one comment for all of its values, so yours replaces "{old.comment}"'
         if old.ttl_text != new.ttl_text:
