@@ -113,6 +113,10 @@ class Problem:
     add: tuple[str, ...] = ()
     dead_end: DeadEnd | None = None
 
+    def is_same_as(self, other: Problem) -> bool:
+        """Return whether two checks of a record set have found the same fault. One may know more about where it is."""
+        return (self.cause, self.remove, self.add) == (other.cause, other.remove, other.add)
+
     @property
     def advice(self) -> str:
         """The fix with the corrected value, for a message that has no command."""

@@ -247,7 +247,8 @@ async def _read_related(
 
 
 def _is_found_by_admission(finding: AuditFinding, domain: str) -> bool:
-    return any(each.message == finding.problem.message for each in check_alone(finding.record, domain))
+    """Return whether the admission webhook, which checks a record on its own, has already warned of a finding."""
+    return any(map(finding.problem.is_same_as, check_alone(finding.record, domain)))
 
 
 def _format_warnings(own: Sequence[AuditFinding], others: Sequence[AuditFinding]) -> list[str]:
