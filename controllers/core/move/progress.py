@@ -45,9 +45,9 @@ def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -
         yield f"The other place does not publish the zone: {message}"
         return
     for item in live_items(active):
-        failure = find_failure(result_at(standby, item))
-        if failure is not None and not _is_refused_at_both(item, active, standby):
-            yield f"The other place does not publish {item.title}: {explain_copy_failure(failure)}"
+        explanation = explain_copy_failure(result_at(standby, item))
+        if explanation is not None and not _is_refused_at_both(item, active, standby):
+            yield f"The other place does not publish {item.title}: {explanation}"
 
 
 def find_failed_deletions(standby: MergedZoneUnit) -> dict[ObjectKey, Condition]:

@@ -157,16 +157,21 @@ def result_at(place: MergedZoneUnit, item: UnitRecordSet) -> UnitRecordSetStatus
     return result
 
 
-def explain_copy_failure(failure: Condition) -> str:
-    """Return the message of a failure at a moving zone's standby place, with advice that works for that place.
+def explain_copy_failure(result: UnitRecordSetStatus | None) -> str | None:
+    """Return why a moving zone's standby place cannot publish an item, or None if it has not failed.
 
     A provider that finds existing records advises the user to set `spec.adoption`. But that field of a RecordSet
     applies only to the active place, so the advice is changed to the move's `recordAdoption`.
     """
-    if "spec.adoption" not in failure.message:
-        return failure.message
+    failure = find_failure(result)
+    if result is None or failure is None:
+        return None
     message = failure.message.replace("spec.adoption", "the Zone's spec.moves[].recordAdoption")
-    return f"{message} A move adopts records only until it is Ready."
+    is_conflict = failure.reason in (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
+    # With any other cause, the ownership entries are the problem, and an adoption would not help.
+    if is_conflict and result.cause in (None, Cause.OTHER_OWNER):
+        return f"{message} A move adopts records only until it is Ready."
+    return message
 
 
 def combine_results(
@@ -187,9 +192,9 @@ def combine_results(
     zone_class = standby.units[0].spec.zone.zone_class_ref.key
     message = f"The zone is moving, and ZoneClass {zone_class} has not published the records yet."
     waiting = condition_false(Reason.PROVIDER_CHANGE_PENDING, message)
-    if (failure := find_failure(copied)) is not None:
+    if (failure := explain_copy_failure(copied)) is not None:
         # Pass on only the failure's message. The failure's reason may be declared only by the standby place's Provider.
-        waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, f"{message} {explain_copy_failure(failure)}")
+        waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, f"{message} {failure}")
     others = (each for each in result.conditions if each.type != ConditionType.PROGRAMMED)
     programmed = build_condition(ConditionType.PROGRAMMED, waiting, item.observed_generation)
     return result.model_copy(update={"conditions": (*others, programmed)})
