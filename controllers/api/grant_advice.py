@@ -3,20 +3,38 @@
 import re
 import shlex
 from collections.abc import Sequence
+from enum import Enum, auto
 from typing import Final
 
+from controllers.api.condition import Reason
 from lib.kube.objects import ObjectKey
+
+
+class GrantGap(Enum):
+    """The part of a request that no grant of the Zone covers."""
+
+    NAMESPACE = auto()
+    NAME = auto()
+    TYPE = auto()
+
 
 NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
 NAME_DENIED: Final = "RecordSet name is not allowed by the referenced Zone."
 TYPE_DENIED: Final = "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
+GAP_MESSAGES: Final = {GrantGap.NAMESPACE: NAMESPACE_DENIED, GrantGap.NAME: NAME_DENIED, GrantGap.TYPE: TYPE_DENIED}
+"""A stored condition has no other trace of the gap, so `read_grant_gap` depends on this exact wording."""
 
 _NAME: Final = re.compile(r"(`dns-api zone grant \S+ \S+ )([^\s`]+)")
 
 
-def reports_missing_grant(text: str) -> bool:
-    """Return whether a grant would end a refusal. An eviction and a limit have the reason NotAllowedByZone too."""
-    return any(each in text for each in (NAMESPACE_DENIED, NAME_DENIED, TYPE_DENIED))
+def read_grant_gap(reason: str, message: str) -> GrantGap | None:
+    """Return the gap that a stored condition reports, or None if a grant would not end the refusal.
+
+    An eviction and a limit have the reason NotAllowedByZone too. A tenant cannot read the Zone to tell them apart.
+    """
+    if reason != Reason.NOT_ALLOWED_BY_ZONE:
+        return None
+    return next((gap for gap, text in GAP_MESSAGES.items() if message.startswith(text)), None)
 
 
 def format_grant_command(zone: ObjectKey, namespace: str, name: str, types: Sequence[str] = ()) -> str:

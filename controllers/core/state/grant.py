@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
-from controllers.api.grant_advice import NAME_DENIED, NAMESPACE_DENIED, TYPE_DENIED
+from controllers.api.grant_advice import GAP_MESSAGES, GrantGap
 from controllers.api.grants import GrantLimits, covers, grant_limits, matches_name
 from controllers.api.meta import selector_matches
 from controllers.api.record_set import RecordSet
@@ -101,17 +101,25 @@ def evaluate_grants(
     open grant, such as `from: All`, allows only unused names. Otherwise, any namespace could take over a `www` that an
     administrator has made by hand at the provider.
     """
+    gap = find_grant_gap(zone, labels, name, record_type, adopts=adopts)
+    return ACCEPTED if gap is None else condition_false(Reason.NOT_ALLOWED_BY_ZONE, GAP_MESSAGES[gap])
+
+
+def find_grant_gap(
+    zone: Zone, labels: Mapping[str, str], name: str, record_type: str, *, adopts: bool = False
+) -> GrantGap | None:
+    """Return what the Zone's grants lack for the request of `evaluate_grants`, or None if they allow it."""
     grants = _grants_for(zone, labels)
     if not grants:
-        return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAMESPACE_DENIED)
+        return GrantGap.NAMESPACE
     matching = [record for grant in grants for record in grant.granted if matches_name(record, name)]
     if not matching:
-        return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
+        return GrantGap.NAME
     if not any(record_type in record.types for record in matching):
-        return condition_false(Reason.NOT_ALLOWED_BY_ZONE, TYPE_DENIED)
+        return GrantGap.TYPE
     if adopts and not any(covers(record, name, record_type) for grant in grants for record in grant.listed):
-        return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
-    return ACCEPTED
+        return GrantGap.NAME
+    return None
 
 
 def find_held_cut(children: Mapping[str, str], namespace: str, name: str, record_type: str) -> str | None:

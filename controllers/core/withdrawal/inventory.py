@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.api.condition import ConditionStatus, Reason
-from controllers.api.grant_advice import NAME_DENIED, NAMESPACE_DENIED
+from controllers.api.grant_advice import GrantGap
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
     MAX_WITHDRAWALS,
@@ -28,7 +28,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from controllers.core.declaration.zone_rule import validate_references
 from controllers.core.providercontract.contract import Contract
-from controllers.core.state.grant import evaluate_grants
+from controllers.core.state.grant import find_grant_gap
 from controllers.core.state.inputs import Resolution, ZoneInputs
 from controllers.core.withdrawal.waiver import find_waiver
 from lib.kube.objects import ObjectKey
@@ -52,7 +52,11 @@ class WithdrawalAcceptance:
 
 
 ACCEPTED: Final = WithdrawalAcceptance(WithdrawalReason.ACCEPTED)
-TYPE_DENIED: Final = "RecordWithdrawal type is not allowed for this name by the referenced Zone."
+_GAP_MESSAGES: Final = {
+    GrantGap.NAMESPACE: "RecordWithdrawal namespace is not allowed by the referenced Zone.",
+    GrantGap.NAME: "RecordWithdrawal name is not allowed by the referenced Zone.",
+    GrantGap.TYPE: "RecordWithdrawal type is not allowed for this name by the referenced Zone.",
+}
 
 type Rule = Callable[[RecordWithdrawal, Zone, ZoneInputs], WithdrawalAcceptance]
 
@@ -154,11 +158,8 @@ def _check_grant(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> Wit
     labels = inputs.labels_of(namespace)
     if labels is None:
         return invalid_withdrawal(f"The labels of namespace {namespace} are not known.")
-    result = evaluate_grants(zone, labels, name, address_type(claim.spec.address))
-    if result.accepted:
-        return ACCEPTED
-    message = result.message.replace("RecordSet", "RecordWithdrawal")
-    return _denied(message if result.message in (NAMESPACE_DENIED, NAME_DENIED) else TYPE_DENIED)
+    gap = find_grant_gap(zone, labels, name, address_type(claim.spec.address))
+    return ACCEPTED if gap is None else _denied(_GAP_MESSAGES[gap])
 
 
 RULES: Final[tuple[Rule, ...]] = (

@@ -15,7 +15,7 @@ from typing import Final
 from controllers.api.action import DELETION
 from controllers.api.condition import Reason
 from controllers.api.deletion_protection import CONFIRM_DELETION
-from controllers.api.grant_advice import format_grant_command, reports_missing_grant
+from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import (
     DELETED_BY_ANNOTATION,
     KEEP_RECORDS,
@@ -34,7 +34,7 @@ from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, Observe, WaitState, pending_reasons
 from dns_api.operations.read.manifests import zone_ref_key
-from dns_api.operations.read.objects import parse_conditions, parse_meta
+from dns_api.operations.read.objects import lacks_grant, parse_conditions, parse_meta
 from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, summarize_status
 from dns_api.operations.read.waiting import wait_for
 from lib.kube.client import Client
@@ -330,7 +330,7 @@ def is_served(obj: Manifest | None) -> WaitState:
     reason = next(iter(pending_reasons(obj, plain=True)), status)
     if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.
         reason += " Ask the Zone's owner which names and types your namespace can use"
-        if reports_missing_grant(reason):
+        if lacks_grant(obj):
             spec, namespace = obj["spec"], obj["metadata"]["namespace"]
             command = format_grant_command(ObjectKey(*zone_ref_key(obj)), namespace, spec["name"], [spec["type"]])
             reason += f", or to grant this one with {command}"

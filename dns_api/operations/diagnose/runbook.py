@@ -9,10 +9,10 @@ import yaml
 
 from controllers.api.condition import Cause, ConditionType, Reason
 from controllers.api.deletion_protection import blocks_record_sets
-from controllers.api.grant_advice import format_grant_command, reports_missing_grant
+from controllers.api.grant_advice import format_grant_command
 from dns_api.operations.read.conditions import find_unmentioned_block
 from dns_api.operations.read.manifests import zone_ref_key
-from dns_api.operations.read.objects import StoredZone, parse_conditions
+from dns_api.operations.read.objects import StoredZone, lacks_grant, parse_conditions
 from dns_api.operations.read.published import secondary_status
 from dns_api.operations.read.store import Record, blocks_record_changes, has_frozen_names, summarize_status
 from lib.kube.objects import ObjectKey
@@ -59,7 +59,7 @@ def _advise_on_refusal(obj: Mapping[str, Any]) -> str | None:
     """Return what ends a Zone's refusal of a RecordSet. The Zone's owner reads this too, and not only the tenant."""
     if "type" not in obj.get("spec", ()):
         return None
-    if not reports_missing_grant(_find_message(obj, Reason.NOT_ALLOWED_BY_ZONE)):
+    if not lacks_grant(obj):
         return "The zone's owner can allow the record in the zone's grants and evictions. Otherwise, delete it."
     spec, namespace = obj["spec"], obj["metadata"]["namespace"]
     command = format_grant_command(ObjectKey(*zone_ref_key(obj)), namespace, spec["name"], [spec["type"]])
@@ -94,7 +94,7 @@ def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
     """Return the message of an object's condition with this reason, and the fix, as sentences."""
     meaning, _ = load_runbook().get(reason, ("", ""))
     message = _find_message(obj, reason)
-    if reports_missing_grant(message) and "type" in obj.get("spec", ()):
+    if reason == Reason.NOT_ALLOWED_BY_ZONE and lacks_grant(obj) and "type" in obj.get("spec", ()):
         message = _describe_missing_grant(obj)
     return message or meaning, find_action(obj, reason) or "Run `dns-api doctor`."
 

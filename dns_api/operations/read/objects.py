@@ -8,6 +8,7 @@ from typing import Any, override
 from pydantic import ValidationError
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition, is_condition_true
+from controllers.api.grant_advice import read_grant_gap
 from controllers.api.meta import ApiObject, NamespacedRef
 from controllers.api.server_group import group_in
 from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
@@ -52,6 +53,11 @@ class StoredConditions:
         """Whether Accepted is False for the current generation."""
         accepted = self.find_current(ConditionType.ACCEPTED)
         return accepted is not None and accepted.status is ConditionStatus.FALSE
+
+
+def lacks_grant(manifest: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet's status says that the Zone has no grant for it."""
+    return any(read_grant_gap(condition.reason, condition.message) for condition in parse_conditions(manifest).items)
 
 
 def parse_conditions(manifest: Mapping[str, Any]) -> StoredConditions:

@@ -8,7 +8,6 @@ from typing import Final
 
 from controllers.api.condition import ORDINARY_CHANGE_S, AdvisoryType, Reason, is_progress
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
-from controllers.api.grant_advice import reports_missing_grant
 from controllers.api.group import NODES, PODS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase
 from controllers.api.zone import BlockCause
@@ -24,7 +23,7 @@ from dns_api.operations.read.installation import installed_name, is_embedded_api
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.moves import current_status, describe_move, is_moving
 from dns_api.operations.read.name_servers import NOT_CONNECTED, list_name_servers
-from dns_api.operations.read.objects import StoredZone, parse_each
+from dns_api.operations.read.objects import StoredZone, lacks_grant, parse_each
 from dns_api.operations.read.reader import Reader, get_optional, is_partial
 from dns_api.operations.read.scan import scan, scan_all
 from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, dnssec_status, find_owner
@@ -82,7 +81,7 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
         pending[report] += 1
         if pending[report] <= MAX_REPORTED_OBJECTS:
             message = "; ".join(reasons)
-            if ref is RECORD_SETS and _lacks_grant(obj, message):
+            if ref is RECORD_SETS and StoredRecordSet(obj).reason == Reason.NOT_ALLOWED_BY_ZONE and lacks_grant(obj):
                 message = _describe_refusal(obj)
             yield report("objects", f"{ref.plural}/{_name(obj)}", message, _remedy(ref.plural, obj))
     if not any(pending.values()):
@@ -90,10 +89,6 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
     for report, count in pending.items():
         if (more := count - MAX_REPORTED_OBJECTS) > 0:
             yield report("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
-
-
-def _lacks_grant(obj: ReadOnlyManifest, message: str) -> bool:
-    return StoredRecordSet(obj).reason == Reason.NOT_ALLOWED_BY_ZONE and reports_missing_grant(message)
 
 
 def _describe_refusal(obj: ReadOnlyManifest) -> str:
