@@ -146,6 +146,8 @@ SHARED_ZONES_EXTRA: Final = f"{GROUP}/shared-zones"
 
 Each is a JSON object with `namespace`, `name`, `domainName` and `provider`.
 """
+KEY_COVERS_OTHER_ZONES: Final = "KeyCoversOtherZones"
+"""The reason in `details.causes` if the admin of one zone may not revoke a key, because other zones use it too."""
 NAMESPACES_EXTRA: Final = f"{GROUP}/namespaces"
 """In a SelfSubjectReview, the namespaces in which the user has a role."""
 ROLES_EXTRA: Final = f"{GROUP}/roles"

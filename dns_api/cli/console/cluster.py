@@ -41,7 +41,7 @@ from dns_api.operations.read.store import ObjectStatus, Record, list_records, su
 from dns_api.operations.read.switches import describe_denied_checks, find_disabled_providers
 from dns_api.operations.read.views import list_other_views
 from dns_api.standalone.apiserver.scheduling import SerialExecutor
-from dns_api.standalone.tokens import RESERVED_NAMESPACES, Role
+from dns_api.standalone.tokens import RESERVED_NAMESPACES, Binding, Role
 from lib.kube.errors import KubeError
 from lib.kube.informer import Informer
 from lib.kube.objects import Manifest, ObjectKey
@@ -186,10 +186,19 @@ class Cluster(Reader):
 
         Pages use it only to leave out actions that would be denied. The API server decides.
         """
+        await self.identify()
+        return self._identity.highest_role if self._identity else None
+
+    async def identify(self) -> None:
+        """Ask the API server who the user is, unless that is known already."""
         if self._identity is None:
             with suppress(KubeError):
                 self._identity = await read_identity(self.client)
-        return self._identity.highest_role if self._identity else None
+
+    @property
+    def bindings(self) -> Sequence[Binding]:
+        """The user's roles in `dns-api up`, once `identify` has read them."""
+        return self._identity.bindings if self._identity else ()
 
     async def apex_records(self, zone: StoredZone, records: Sequence[Record]) -> list[ApexRecord]:
         """Read a secondary zone's copy once per serial, because the page that shows it refreshes every few seconds."""

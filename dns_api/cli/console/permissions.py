@@ -4,6 +4,7 @@ The API server answers both questions, and it checks every write itself. Nothing
 """
 
 import re
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -20,7 +21,7 @@ from dns_api.operations.read.identity import Identity, read_identity
 from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.store import record_namespace
 from dns_api.operations.zones.lifecycle import suits_other_zones
-from dns_api.standalone.tokens import Role
+from dns_api.standalone.tokens import KEY_COVERS_OTHER_ZONES, Binding, Role
 from lib.base import system
 from lib.kube.errors import KubeError
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
@@ -28,7 +29,6 @@ from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 MAX_AGE_S: Final = 300
 """A token's role never changes, but an administrator of a cluster can bind another role at any time."""
 _DENIAL: Final = re.compile(r'cannot (?P<verb>\w+) resource "(?P<resource>[\w/]+)"(.*? namespace "(?P<place>.+?)")?')
-_ROLE: Final = re.compile(r"the role (?P<role>(view|edit|admin) in [^;]+)")
 _VERBS: Final = {"get": "see", "list": "see", "watch": "see", "patch": "change", "update": "change"}
 _NOUNS: Final = {
     "recordsets": "these records",
@@ -130,7 +130,7 @@ class PermissionCache:
         if zone is None or await cluster.highest_role() is None:
             return Role.ADMIN
         self._identity = self._identity or await read_identity(cluster.client)
-        roles = {role for scope, role in self._identity.roles if scope in (None, zone.key)}
+        roles = {binding.role for binding in self._identity.bindings if binding.zone in (None, zone.key)}
         return next((each for each in reversed(Role) if each in roles), Role.VIEW)
 
     async def _ask(self, cluster: Cluster, permission: Permission) -> bool:
@@ -159,22 +159,22 @@ def namespace_for_records(cluster: Cluster, zone: StoredZone) -> str:
 
 
 def describe_refusal(error: KubeError) -> str:
-    return reword_denial(error.message)
+    """Return the text for a refused request. A page passes it through `reword_denial`, as it does every message."""
+    if any(cause.reason == KEY_COVERS_OTHER_ZONES for cause in error.causes):
+        return "This key also covers other zones. Ask an admin of the namespace to revoke it."
+    return error.message
 
 
-def reword_denial(text: str) -> str:
-    """Reword a denial by RBAC. Any other refusal, such as that of an admission webhook, is a sentence already."""
+def reword_denial(text: str, bindings: Sequence[Binding]) -> str:
+    """Reword a denial by RBAC for a user with these roles. Kubernetes names the verb and resource only in that text."""
     denied = _DENIAL.search(text)
     if denied is None:
         return text
     verb, noun = _VERBS.get(denied["verb"], denied["verb"]), _NOUNS.get(denied["resource"], "this")
     if verb == "create" and denied["resource"] in ("zones", "recordsets"):
         noun = "zones" if denied["resource"] == "zones" else "records here"
-    if named := _ROLE.search(text):
-        return (
-            f"Your role, {named['role']}, does not let you {verb} {noun}. Ask the owner to do it, or for another role."
-        )
-    if "the key also covers other zones" in text:
-        return "This key also covers other zones. Ask an admin of the namespace to revoke it."
+    if bindings:
+        roles = ", and ".join(map(str, bindings))
+        return f"Your role, {roles}, does not let you {verb} {noun}. Ask the owner to do it, or for another role."
     place = f" in namespace {denied['place']}" if denied["place"] else ""
     return f"You may not {verb} {noun}{place}. Ask an administrator to do it, or for access."

@@ -192,7 +192,11 @@ class Console:
                 return self._ask_to_sign_in(request)
             request[_SESSION] = session
             async with self._sessions.use(session):
-                return await handler(request)
+                try:
+                    return await handler(request)
+                except Forbidden:
+                    await session.cluster.identify()  # The error page names the user's roles.
+                    raise
         except web.HTTPClientError as error:
             return self._render(request, Page("error", error.status, title=error.reason, lines=[error.text]))
         except KubeError as error:
@@ -314,6 +318,7 @@ class Console:
                 "root": f"/{session.login.root}",
                 "csrf": session.login.csrf,
                 "session": session,
+                "bindings": session.cluster.bindings,
                 "message": session.take_result(request.query.get(_RESULT, "")),
                 "has_tokens": self._sessions.logins.is_persistent or self._cluster.connection.is_standalone,
                 "server": self._cluster.connection.server,

@@ -12,7 +12,7 @@ from dns_api.cli.console.remedies import split_advice
 from dns_api.operations.output.unicode_names import to_unicode
 
 _WORD_START: Final = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
-_DENIED: Final = re.compile(r'(?<!\S)[\w.]+( "[^"]*")? is forbidden: User .*')
+_DENIED: Final = re.compile(r'(?<!\S)(?:[\w.-]+( "[^"]*")? is forbidden: )?User "[^"]*" cannot .*')
 _PLAIN_WORDS: Final = {
     re.compile(pattern): words
     for pattern, words in {
@@ -57,7 +57,7 @@ def prose(context: Context, text: str, buttons: bool = False) -> Markup:
     A plan sets `unsaved` to the names and types of the records that it would create, which cannot be removed yet.
     """
     root, may = context.get("root"), context.get("may")
-    text = _DENIED.sub(lambda denial: reword_denial(denial[0]), str(text))
+    text = _DENIED.sub(lambda denial: reword_denial(denial[0], context.get("bindings", ())), str(text))
     text = _BY_PROGRAM.sub(lambda found: f"{found[1]}, made {describe_means(found[2])}", text)
     for pattern, words in _PLAIN_WORDS.items():
         text = pattern.sub(words, text)

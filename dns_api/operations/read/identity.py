@@ -10,7 +10,7 @@ from lib.kube.errors import KubeError
 from lib.kube.objects import ObjectKey, ResourceRef
 
 if TYPE_CHECKING:
-    from dns_api.standalone.tokens import Role
+    from dns_api.standalone.tokens import Binding, Role
 
 _REVIEWS: Final = ResourceRef(
     "authentication.k8s.io", "v1", "selfsubjectreviews", "SelfSubjectReview", namespaced=False
@@ -22,24 +22,23 @@ class Identity:
     """A user. Only the embedded API server reports the other fields, and only for a user with a role.
 
     `shared_zones` has the `domainName` and `provider` of the Zones in other namespaces that the user has a part in.
-    `roles` has each role with the Zone to which it is limited, if any.
     """
 
     name: str
     namespaces: tuple[str, ...]
     shared_zones: dict[ObjectKey, dict[str, Any]]
-    roles: tuple[tuple[ObjectKey | None, Role], ...] = ()
+    bindings: tuple[Binding, ...] = ()
 
     @property
     def highest_role(self) -> Role | None:
-        roles = [role for _, role in self.roles]
+        roles = [binding.role for binding in self.bindings]
         return next((each for each in roles if all(map(each.includes, roles))), None)
 
 
 async def read_identity(client: Client) -> Identity:
     """Ask the API server. Raises KubeError, which is Unauthorized for a revoked or expired token."""
     # Slow to import, and the everyday commands ask only after a refusal.
-    from dns_api.standalone.tokens import NAMESPACES_EXTRA, ROLES_EXTRA, SHARED_ZONES_EXTRA, ZONES_EXTRA, Role
+    from dns_api.standalone.tokens import NAMESPACES_EXTRA, ROLES_EXTRA, SHARED_ZONES_EXTRA, ZONES_EXTRA, Binding, Role
 
     review = await client.create(_REVIEWS, {"apiVersion": _REVIEWS.api_version, "kind": _REVIEWS.kind, "metadata": {}})
     user = review["status"]["userInfo"]
@@ -48,8 +47,9 @@ async def read_identity(client: Client) -> Identity:
         key = ObjectKey(spec.pop("namespace"), spec.pop("name"))
         zones[key] = spec
     scopes = (None if each == "*" else ObjectKey(*each.split("/")) for each in extra.get(ZONES_EXTRA, ()))
-    roles = tuple(zip(scopes, map(Role, extra.get(ROLES_EXTRA, ())), strict=False))
-    return Identity(user["username"], tuple(extra.get(NAMESPACES_EXTRA, ())), zones, roles)
+    namespaces = tuple(extra.get(NAMESPACES_EXTRA, ()))
+    bindings = tuple(map(Binding, map(Role, extra.get(ROLES_EXTRA, ())), namespaces, scopes, strict=False))
+    return Identity(user["username"], namespaces, zones, bindings)
 
 
 async def has_role(client: Client) -> bool:

@@ -34,7 +34,7 @@ from dns_api.standalone.resource import JsonObject, Resource
 from dns_api.standalone.status import ApiError
 from dns_api.standalone.store.record import Key, Record
 from dns_api.standalone.store.store import Store
-from dns_api.standalone.tokens import Binding, Role
+from dns_api.standalone.tokens import KEY_COVERS_OTHER_ZONES, Binding, Role
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import GROUP as HOSTED_GROUP
 from server.service import NAMESPACE
@@ -257,7 +257,8 @@ def check_stored(store: Store, user: UserInfo, verb: str, target: RequestTarget,
         raise _denial(user, verb, target)
     revokes_key = verb == "delete" and target.resource.storage_key == _UPDATE_KEYS
     if revokes_key and not all(map(is_permitted, _list_key_parts(store, record))):
-        raise _denial(user, verb, target, "the key also covers other zones; ask an admin of the namespace to revoke it")
+        problem = "the key also covers other zones; ask an admin of the namespace to revoke it"
+        raise _denial(user, verb, target, problem, cause=KEY_COVERS_OTHER_ZONES)
 
 
 def _list_key_parts(store: Store, key: Record) -> list[Record]:
@@ -340,13 +341,15 @@ def describe_roles(user: UserInfo) -> str:
     return f"it has the role {', and '.join(map(str, user.bindings))}" if user.bindings else "it has no role"
 
 
-def _denial(user: UserInfo, verb: str, target: RequestTarget, problem: str = "") -> ApiError:
+def _denial(user: UserInfo, verb: str, target: RequestTarget, problem: str = "", *, cause: str = "") -> ApiError:
     """Word a denial as Kubernetes RBAC does, because clients add hints to that text."""
     resource = target.resource
     subject = f'{resource.group_resource} "{target.name}"' if target.name else resource.group_resource
     name = "/".join(filter(None, (resource.plural, target.subresource)))
     place = f'in the namespace "{target.namespace}"' if target.namespace else "at the cluster scope"
     action = f'cannot {verb} resource "{name}" in API group "{resource.group}" {place}'
-    details = {"name": target.name, "group": resource.group, "kind": resource.plural}
+    details: JsonObject = {"name": target.name, "group": resource.group, "kind": resource.plural}
     message = f'{subject} is forbidden: User "{user.name}" {action}: {problem or describe_roles(user)}'
+    if cause:  # Clients print the causes in place of the message, so the cause repeats it.
+        details["causes"] = [{"reason": cause, "message": message}]
     return ApiError(403, "Forbidden", message, details)
