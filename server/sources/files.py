@@ -11,7 +11,7 @@ from lib.base import system
 from lib.zonemodel.name import WireName
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.zonefile.codec import read_zone_file
-from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
+from lib.zonemodel.zonefile.reader import ZoneFileError
 from server.config import ZoneFile
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_zone
@@ -134,7 +134,7 @@ def read_zone(file: ZoneFile) -> Zone:
         data = read_zone_file(file.path, file.origin)
         index = validate_zone(data)
     except ZoneFileError as error:
-        if file.default_origin and NO_ORIGIN in error.message:
+        if file.default_origin and error.lacks_origin:
             return read_zone(ZoneFile(file.path, file.default_origin))
         raise
     except ValueError as error:  # A zone-level error with no line number.

@@ -16,7 +16,7 @@ from lib.zonemodel.name import OwnerName, WireName, is_within
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import RRset, ZoneData
-from lib.zonemodel.zonefile.reader import Location, parse_origin
+from lib.zonemodel.zonefile.reader import Location, ZoneFileError, parse_origin
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 ALIAS_TTL_S: Final = 60
@@ -58,6 +58,8 @@ class SkippedRecordSet:
     type: str
     reason: SkipReason
     detail: str
+    error: ZoneFileError | None = field(default=None, compare=False)
+    """The mistake in a master file, if a line of that file is the reason."""
 
 
 class SkipError(ValueError):
@@ -206,7 +208,10 @@ class SourceZone:
         except (ValueError, TypeError, KeyError, AttributeError, OverflowError, dns.exception.DNSException) as error:
             reason = error.reason if isinstance(error, SkipError) else SkipReason.UNREADABLE
             detail = f"the field {error} is missing" if isinstance(error, KeyError) else str(error)
-            self.skipped.append(SkippedRecordSet(self._canonical_name(name), kind, reason, detail))
+            mistake = None
+            if isinstance(error, ZoneFileError):  # A copy has no traceback, which would keep the parsed file in memory.
+                mistake = ZoneFileError(error.file, error.line, error.message)
+            self.skipped.append(SkippedRecordSet(self._canonical_name(name), kind, reason, detail, mistake))
 
     def _canonical_name(self, text: str) -> str:
         """Return a skipped record's name in the spelling of RecordSets, or unchanged if it cannot be parsed.

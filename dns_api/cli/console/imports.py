@@ -22,7 +22,7 @@ from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.imports.apply import ImportOptions, list_leftovers, propose_import
 from dns_api.operations.imports.formats.master_file import read_pasted_text
 from dns_api.operations.imports.formats.mistakes import find_unreadable_lines, split_errors
-from dns_api.operations.imports.importer import format_problems
+from dns_api.operations.imports.importer import list_warnings
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.lifecycle import ZoneRequest
@@ -81,8 +81,7 @@ async def _propose_import(request: Request, zone: StoredZone, text: str, mistake
         mistakes.append((located.line, located.message) if located else (0, f"{skipped.name}: {skipped.detail}"))
     if mistakes:
         raise _count(mistakes)
-    problems = format_problems(replace(imported.result, skipped=()))
-    warnings = [re.sub("^(warning|changed): ", "", each) for each in problems]
+    warnings = list_warnings(imported.result)
     return replace(imported.proposal, warnings=warnings, skipped=list_leftovers(imported.result))
 
 

@@ -458,7 +458,20 @@ def format_problems(result: ZoneImport) -> Iterator[str]:
     """Yield one line per warning and per skipped or changed record set."""
     yield from (f"warning: {each}" for each in (*result.assumptions, *result.warnings))
     yield from (f"skipped: {each.name} {each.type}: {each.reason}; {each.detail}" for each in result.skipped)
-    yield from (f"changed: {each.name} {each.type}: {each.detail}" for each in result.changed)
+    yield from (f"changed: {text}" for text in _describe_changed(result))
+    yield from _describe_left_alone(result)
+
+
+def list_warnings(result: ZoneImport) -> list[str]:
+    """Return the problems other than skipped record sets, for a page that has a heading for warnings."""
+    return [*result.assumptions, *result.warnings, *_describe_changed(result), *_describe_left_alone(result)]
+
+
+def _describe_changed(result: ZoneImport) -> Iterator[str]:
+    return (f"{changed.name} {changed.type}: {changed.detail}" for changed in result.changed)
+
+
+def _describe_left_alone(result: ZoneImport) -> Iterator[str]:
     for text, writer in describe_by_writer(result.left_alone):
         yield f"left alone: {text}" + (f"; {escape_line(writer.takeover)}" if writer.takeover else "")
 

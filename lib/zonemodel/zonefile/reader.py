@@ -24,7 +24,7 @@ from lib.zonemodel.zonefile.duration import BoundedTokenizer, parse_duration
 from lib.zonemodel.zonefile.generate import GenerateError, expand, parse_directive
 from lib.zonemodel.zonefile.legacy_types import parse_rdata, type_number
 
-NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or add $ORIGIN"
+_NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or add $ORIGIN"
 TIME_STAMP: Final = re.compile(r"\[(?:AGE|Aging):\d+\]", re.IGNORECASE)
 """What Windows DNS writes before the TTL of a dynamic record, for its own removal of stale records."""
 _MAX_QUOTED_LENGTH: Final = 100
@@ -46,13 +46,17 @@ _RDATA_SYNTAX: Final = {
 
 
 class ZoneFileError(ValueError):
-    """A master file is unreadable or invalid. The error includes the file name and line number."""
+    """A master file is unreadable or invalid. The error includes the file name and line number.
 
-    def __init__(self, file: str, line: int, message: str) -> None:
+    `lacks_origin` is True if the file needs an origin and none is known. A caller that can guess one may try again.
+    """
+
+    def __init__(self, file: str, line: int, message: str, *, lacks_origin: bool = False) -> None:
         super().__init__(f"{file}:{line}: {message}")
         self.file = file
         self.line = line
         self.message = message
+        self.lacks_origin = lacks_origin
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,8 +70,8 @@ class Location:
     def __str__(self) -> str:
         return f"{self.file}:{self.line}"
 
-    def error(self, message: str) -> ZoneFileError:
-        return ZoneFileError(self.file, self.line, message)
+    def error(self, message: str, *, lacks_origin: bool = False) -> ZoneFileError:
+        return ZoneFileError(self.file, self.line, message, lacks_origin=lacks_origin)
 
     def unreadable(self, path: Path | str, error: OSError) -> ZoneFileError:
         return self.error(f"cannot read {path}: {error.strerror or error}")
@@ -82,7 +86,7 @@ def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
 def describe_error(error: Exception) -> str:
     """Format a dnspython error as one readable line."""
     if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
-        return f"a name {NO_ORIGIN}"
+        return f"a name {_NO_ORIGIN}"
     text = " ".join((str(error) or error.__doc__ or type(error).__name__).split()).rstrip(".")
     return text[0].lower() + text[1:] if text[1:2].islower() else text
 
@@ -259,8 +263,11 @@ class ZoneReader:
                 self._reject_entry(error)
             except Exception as error:  # noqa: BLE001 - dnspython also raises struct.error and others for bad input
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
-                found = f"{self._quote(location)} ({describe_error(error)})"
-                self._reject_entry(location.error(f"cannot parse {found}; expected one of {allowed}"))
+                self._reject_entry(self._syntax_error(location, error, f"one of {allowed}"))
+
+    def _syntax_error(self, location: Location, error: Exception, expected: str) -> ZoneFileError:
+        message = f"cannot parse {self._quote(location)} ({describe_error(error)}); expected {expected}"
+        return location.error(message, lacks_origin=isinstance(error, dns.name.NeedAbsoluteNameOrOrigin))
 
     def _is_directive(self, token: dns.tokenizer.Token) -> bool:
         is_possible = self._has_directives and not self._tokens.multiline
@@ -323,7 +330,7 @@ class ZoneReader:
         except GenerateError as error:
             raise location.error(str(error)) from error
         except ZoneFileError as error:
-            raise location.error(error.message) from error
+            raise location.error(error.message, lacks_origin=error.lacks_origin) from error
 
     def _parse_record(self, first: dns.tokenizer.Token, location: Location) -> ParsedRecord | None:
         if first.is_whitespace():
@@ -358,7 +365,7 @@ class ZoneReader:
     def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:
         name = self._tokens.as_name(token, self._origin)
         if not name.is_absolute():
-            raise location.error(f"the name {token.value!r} {NO_ORIGIN}")
+            raise location.error(f"the name {token.value!r} {_NO_ORIGIN}", lacks_origin=True)
         return name
 
     def _parse_ttl_class_type(self, location: Location) -> tuple[int | None, dns.rdatatype.RdataType]:
@@ -389,8 +396,7 @@ class ZoneReader:
                 dns.rdataclass.IN, rdtype, self._tokens, self._origin, relativize=False, idna_codec=_ASCII_ONLY
             )
         except dns.exception.DNSException as error:
-            found = f"{self._quote(location)} ({describe_error(error)})"
-            raise location.error(f"cannot parse {found}; expected {rdata_syntax(rdtype)}") from error
+            raise self._syntax_error(location, error, rdata_syntax(rdtype)) from error
 
 
 def parse_entry(

@@ -34,7 +34,6 @@ from lib.zonemodel.rrset import ZoneData
 from lib.zonemodel.zonefile.budget import DISABLED_PREFIX
 from lib.zonemodel.zonefile.reader import IncludedFiles, Location, ZoneFileError
 
-NO_FRAGMENT_ORIGIN: Final = "there is no SOA record; to add records to an existing zone, set --origin"
 _SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
 _NOT_EXPORTED: Final = re.compile(r"^; routing not exported: (\S+) (\S+)", re.MULTILINE)
 """The line that `dns-api zone export` writes for a record set that consists only of a routing policy."""
@@ -79,7 +78,8 @@ def read_fragment(
     if origin is None and (directive := _ORIGIN.search(text)):
         origin = directive[1]
     if origin is None:
-        raise Location(name, 1).error(NO_FRAGMENT_ORIGIN)
+        message = "there is no SOA record; to add records to an existing zone, set --origin"
+        raise Location(name, 1).error(message, lacks_origin=True)
     unparsed: list[UnparsedRecord] = []
     source = _read_records(
         text, name, lambda standard: parse_fragment(standard, origin, name, unparsed, directory, files), unparsed

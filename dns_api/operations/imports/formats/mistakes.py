@@ -1,9 +1,8 @@
 """Reporting all mistakes in a master file at once, so that nobody has to correct them one run at a time."""
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 
-from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason
+from controllers.providers.shared.source_zone import SkippedRecordSet
 from lib.zonemodel.zonefile.reader import ZoneFileError
 
 
@@ -11,7 +10,8 @@ class ZoneFileErrors(ZoneFileError):  # noqa: N818 - it stands for several error
     """Several mistakes. The message has a line for each, and the other attributes are those of the first."""
 
     def __init__(self, errors: Sequence[ZoneFileError]) -> None:
-        super().__init__(errors[0].file, errors[0].line, errors[0].message)
+        first = errors[0]
+        super().__init__(first.file, first.line, first.message, lacks_origin=first.lacks_origin)
         self.errors, self.args = errors, ("\n".join(map(str, errors)),)
 
 
@@ -28,7 +28,6 @@ def join_errors(errors: Iterable[ZoneFileError]) -> ZoneFileError:
 
 def find_unreadable_lines(skipped: Iterable[SkippedRecordSet], name: str) -> Iterator[ZoneFileError]:
     """Yield the errors for which the reader of the file `name` has skipped lines."""
-    located = re.compile(rf"{re.escape(name)}:(\d+): (.*)", re.DOTALL)
-    for each in skipped:
-        if each.reason is SkipReason.UNREADABLE and (found := located.match(each.detail)):
-            yield ZoneFileError(name, int(found[1]), found[2])
+    for record_set in skipped:
+        if record_set.error is not None and record_set.error.file == name:
+            yield record_set.error

@@ -13,7 +13,6 @@ from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats import dnscontrol, octodns
 from dns_api.operations.imports.formats.input_files import PIPED, STANDARD_INPUT, YAML_SUFFIXES, InputFiles, Syntax
 from dns_api.operations.imports.formats.master_file import (
-    NO_FRAGMENT_ORIGIN,
     is_fragment,
     read_master_text,
     read_pasted_text,
@@ -27,7 +26,7 @@ from lib.base.paths import is_dir, is_file
 from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.budget import LimitError
-from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
+from lib.zonemodel.zonefile.reader import ZoneFileError
 
 _INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
 NOT_A_ZONE: Final = re.compile(
@@ -193,7 +192,7 @@ class SourceReader:
             header = _WINDOWS_HEADER.search(self._files.read_text(path)[:1000])
             stated = (header[1] or header[2]) if header else None
             named = None if NOT_A_ZONE.search(path.name) else origin_from_file_name(path.name)
-            lacks_origin = origin is None and (NO_ORIGIN in error.message or error.message == NO_FRAGMENT_ORIGIN)
+            lacks_origin = origin is None and error.lacks_origin
             if not lacks_origin or not (stated or named):
                 raise
             zone = read(stated or named)
