@@ -45,9 +45,9 @@ def describe_private_data(zone: ObjectKey, records: Sequence[str]) -> str:
     return f"the public Zone {zone} gets private addresses, which anyone can then look up: {listed}"
 
 
-def describe_public_reverse_zone(domain: str, servers: Servers, internal_group: str) -> str:
-    """Return a warning if a zone has the names of private addresses, and is not on an installation's internal servers."""
+def describe_public_reverse_zone(domain: str, servers: Servers, internal_group: str) -> tuple[str, str] | None:
+    """Return a problem and its fix if a zone has the names of private addresses, and is not on the internal servers."""
     if not servers.is_hosted or not servers.may_be_public or not is_private_reverse_zone(domain):
-        return ""
+        return None
     fix = f"if those are public, move it to the server group {internal_group}"
-    return f"the private reverse zone {domain} stays on the default name servers; {fix}"
+    return f"the private reverse zone {domain} stays on the default name servers", fix

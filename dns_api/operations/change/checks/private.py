@@ -28,8 +28,8 @@ async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """
     for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {"", PRIVATE_GROUP}):
         for zone in await evidence.read_zones(below_domains(["arpa"])):
-            if text := describe_public_reverse_zone(zone.domain, servers_of(zone), group):
-                yield Concern(text)
+            if found := describe_public_reverse_zone(zone.domain, servers_of(zone), group):
+                yield Concern("; ".join(found))
 
 
 async def private_zones_on_public_servers(evidence: Evidence) -> AsyncIterator[Concern]:

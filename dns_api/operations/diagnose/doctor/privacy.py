@@ -42,8 +42,8 @@ async def check_privacy(reader: Reader) -> AsyncIterator[Finding]:
         if included is not None and _shows_internal_names(zone, included):
             fix = f"if those names are internal, run `dns-api zone include {zone.key} none`"
             yield warning("privacy", str(zone.key), describe_wider_audience(zone.key, included.key), fix)
-        if groups and (text := describe_public_reverse_zone(zone.domain, servers_of(zone), min(filter(None, groups)))):
-            yield warning("privacy", str(zone.key), *text.split("; ", 1))
+        if groups and (found := describe_public_reverse_zone(zone.domain, servers_of(zone), min(filter(None, groups)))):
+            yield warning("privacy", str(zone.key), *found)
         if is_moving_to_cloud(zone) and not servers_of(zone).is_certainly_public:
             records = (Record(each, zone.domain).parsed for each in await reader.list_record_sets([zone.key]))
             if private := list_private_data(zone, records):
