@@ -103,7 +103,7 @@ class ZoneResults:
         left = [each for each in self.zone.records if each.id not in planned and not self._is_bookkeeping(each)]
         results.update(map(self._describe_unplanned, left))
         for name in self.zone.obstacles.keys() - {each.name for each in results}:
-            results.add(Result(self.name, name, "", "", Outcome.UNSUPPORTED, self.zone.obstacles[name]))
+            results.add(Result(self.name, name, "", "", Outcome.UNSUPPORTED, str(self.zone.obstacles[name])))
         return sorted(results)
 
     def _describe_plan(self, plan: Plan, source: str) -> Iterator[Result]:
@@ -114,7 +114,7 @@ class ZoneResults:
                 yield Result(*self._key(each), Outcome.CHANGED, detail, needs_review=True)
             return
         new_records = "; ".join(Record({"spec": item.source.dump()}, self.zone.domain).format_lines())
-        obstacle = self.zone.obstacles.get(item.name)
+        obstacle = str(self.zone.obstacles.get(item.name, ""))
         for identifier, member in split_by_set_identifier(codec, item).items():
             existing = [each for each in plan.owned if set_identifier_of(codec, each) == identifier]
             if codec.diff(member, existing) is None:
@@ -143,7 +143,7 @@ class ZoneResults:
 
     def _describe_unplanned(self, record: RemoteRecord) -> Result:
         key, owners = self._key(record), self.zone.owners(record)
-        obstacle = self.zone.obstacles.get(record.name, "")
+        obstacle = str(self.zone.obstacles.get(record.name, ""))
         if not self.zone.is_ours(record):
             detail = f"Owner {', '.join(sorted(owners))}." if owners else "No registry entry."
             return Result(*key, Outcome.FOREIGN, f"{detail} {obstacle}".strip(), needs_review=bool(obstacle))

@@ -51,6 +51,7 @@ from dns_api.operations.imports.external_dns.zones import (
     Adoption,
     Entry,
     MigratedZone,
+    Obstacle,
     group_zones,
     number_repeats,
     zone_name,
@@ -251,16 +252,19 @@ class Trial:
         for plan in plans:
             # Records that dns-api added before a rollback have no registry entry, but the snapshot recovers them.
             is_recovered = bool(plan.state.ids) and plan.blocked is None and not plan.is_orphan
-            if is_recovered and zone.obstacles.get(plan.item.name, "").startswith(f"{sources[plan.key]}: "):
+            obstacle = zone.obstacles.get(plan.item.name)
+            if is_recovered and obstacle is not None and obstacle.source == sources[plan.key]:
                 del zone.obstacles[plan.item.name]
         for plan in plans:
             if plan.blocked is None:
                 carried_out.append((plan, sources.get(plan.key, "")))
             elif not plan.is_orphan:
-                zone.obstacles.setdefault(plan.item.name, f"{sources[plan.key]}: {plan.blocked.message}")
+                zone.obstacles.setdefault(plan.item.name, Obstacle(sources[plan.key], plan.blocked.message))
         for each in diff.record_sets:
             if each.result is not None and not each.result.accepted:
-                zone.obstacles.setdefault(zone.hostname_of(each.owner), f"{sources[each.key]}: {each.result.message}")
+                zone.obstacles.setdefault(
+                    zone.hostname_of(each.owner), Obstacle(sources[each.key], each.result.message)
+                )
         return carried_out
 
     async def _plan_records(
@@ -384,7 +388,7 @@ def _apply_rejections(zones: Mapping[str, MigratedZone], generated: SourcePredic
         if not affected:
             generated.outside.add(each.hostname)
         for zone in affected:
-            zone.obstacles.setdefault(each.hostname, f"{each.source}: {each.message}")
+            zone.obstacles.setdefault(each.hostname, Obstacle(each.source, each.message))
 
 
 def _find_causes(settings: Settings, workloads: Workloads) -> Iterator[Gap]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
-from typing import Final
+from typing import Final, override
 
 from controllers.api.addresses import list_targets
 from controllers.api.record_set import RecordSet
@@ -106,6 +106,18 @@ class Request:
         return self.record_set.spec.type in HOST_TYPES
 
 
+@dataclass(frozen=True, slots=True)
+class Obstacle:
+    """Why the request of a source is not carried out."""
+
+    source: str
+    message: str
+
+    @override
+    def __str__(self) -> str:
+        return f"{self.source}: {self.message}"
+
+
 @dataclass
 class MigratedZone:
     """A zone, and the instances that write to it. `decide` fills in the attributes below.
@@ -131,7 +143,7 @@ class MigratedZone:
     granted: list[GrantedName] = field(default_factory=list)
     takeovers: dict[str, str] = field(default_factory=dict)
     defaults: Manifest = field(default_factory=dict)
-    obstacles: dict[str, str] = field(default_factory=dict)
+    obstacles: dict[str, Obstacle] = field(default_factory=dict)
     displaced: set[ObjectKey] = field(default_factory=set)
     requested: set[str] = field(default_factory=set)
     is_absent: Callable[[str], bool] = lambda _: False
@@ -309,7 +321,7 @@ class MigratedZone:
         else:
             obstacle = self._find_obstacle(hostname, request, _find_foreign(request, affected, holders))
         if obstacle:
-            self.obstacles.setdefault(hostname, f"{request.source}: {obstacle}")
+            self.obstacles.setdefault(hostname, Obstacle(request.source, obstacle))
         elif any(_is_refused(request, each, holders) for each in named) or self._needs_listing(request, holders):
             self.granted.append(self._grant(hostname, request))
 
