@@ -11,7 +11,7 @@ from dns_api.cli.write_flags import WriteFlags
 from dns_api.cli.zone.arguments import ZONE_HELP, ZoneArgument
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.result import EXIT_INCOMPLETE
-from dns_api.operations.history.entries import parse_moment
+from dns_api.operations.history.entries import MOMENT_SYNTAX, parse_moment
 from dns_api.operations.history.reading import History, read_history
 from dns_api.operations.history.rollback import propose_rollback
 from dns_api.operations.history.undo import (
@@ -152,7 +152,7 @@ def _parse_target(text: str) -> int | str:
     try:
         return parse_moment(text, is_end=True)
     except InputError as error:
-        raise typer.BadParameter(error.problem.replace("must be", "must be a revision,"), param_hint="--to") from error
+        raise typer.BadParameter(f"must be a revision, {MOMENT_SYNTAX}, got {text!r}", param_hint="--to") from error
 
 
 def _revision_at(history: History, time: str) -> int:

@@ -256,6 +256,9 @@ class EntryFilter:
         return self.by.casefold() in (name, *(name.partition(each)[2] for each in ":/ "))
 
 
+MOMENT_SYNTAX: Final = "an age such as 30m, or a time such as 2026-05-01T08:00Z"
+
+
 def parse_moment(text: str, *, is_end: bool = False) -> str:
     """Parse an age or a time, which is local unless it has a zone, into the history's form. Raises InputError.
 
@@ -266,9 +269,7 @@ def parse_moment(text: str, *, is_end: bool = False) -> str:
             return format_micro_time(datetime.fromisoformat(text.strip()).replace(microsecond=999_999 if is_end else 0))
         return format_micro_time(utc_now() - timedelta(seconds=parse_duration(text.strip())))
     except (ValueError, OverflowError) as error:
-        raise InputError(
-            "since", f"must be an age such as 30m, or a time such as 2026-05-01T08:00Z, got {text!r}"
-        ) from error
+        raise InputError("since", f"must be {MOMENT_SYNTAX}, got {text!r}") from error
 
 
 def format_content(kind: str, content: Content | None, *, disabled: bool | None = None) -> list[str]:
