@@ -17,7 +17,8 @@ INSTALL_HINT: Final = (
 
 RESULTS: Final = {Status.OK: "ok", Status.WARNING: "warning", Status.PROBLEM: "failed", Status.UNKNOWN: "skipped"}
 """What doctor calls each status. Only a failure causes a non-zero exit code."""
-_NEEDS_ACCESS: Final = "ask an administrator of the installation to run this check"
+_NEEDS_ACCESS: Final = "NeedsAccess"
+_ACCESS_FIX: Final = "ask an administrator of the installation to run this check"
 _PROBLEMS: Final = (Status.PROBLEM, Status.WARNING)
 _WORST_FIRST: Final = (*_PROBLEMS, Status.UNKNOWN, Status.OK)
 _INDENT: Final = 9
@@ -42,7 +43,7 @@ def skipped(check: str, subject: str, message: str, fix: str) -> Finding:
 
 def forbidden(check: str, subject: str, error: Forbidden) -> Finding:
     """Skip a check that the user may not run. The API server's message names the missing permission."""
-    return skipped(check, subject, error.message, _NEEDS_ACCESS)
+    return Finding(Status.UNKNOWN, error.message, fix=_ACCESS_FIX, check=check, subject=subject, cause=_NEEDS_ACCESS)
 
 
 def from_api_error(check: str, subject: str, error: KubeError) -> Finding:
@@ -91,12 +92,12 @@ def _needs_attention(finding: Finding) -> bool:
 
 def _merge_forbidden(findings: Sequence[Finding]) -> list[Finding]:
     """Replace the checks that lack permissions with one entry. In the manager's pod, they would bury the problems."""
-    others = [each for each in findings if each.fix != _NEEDS_ACCESS]
-    checks = dict.fromkeys(each.check for each in findings if each.fix == _NEEDS_ACCESS)
+    others = [each for each in findings if each.cause != _NEEDS_ACCESS]
+    checks = dict.fromkeys(each.check for each in findings if each.cause == _NEEDS_ACCESS)
     if not checks:
         return others
     message = "some of these checks need permissions that this user does not have"
-    return [*others, skipped(", ".join(checks), "", message, _NEEDS_ACCESS)]
+    return [*others, skipped(", ".join(checks), "", message, _ACCESS_FIX)]
 
 
 def _fold(findings: Sequence[Finding]) -> Iterator[str]:
