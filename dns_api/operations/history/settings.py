@@ -96,17 +96,25 @@ def _reverse(old: Any, new: Any, now: Any) -> Any:
         return now
     if now == new:
         return old
-    if all(isinstance(each, dict | None) for each in (old, new, now)):
-        old, new, now = old or {}, new or {}, now or {}
-        merged = {name: _reverse(old.get(name), new.get(name), now.get(name)) for name in old | new | now}
-        return {name: each for name, each in merged.items() if each is not None}
-    if all(isinstance(each, list | None) for each in (old, new, now)):
-        old, new, now = old or [], new or [], now or []
-        added = [each for each in new if each not in old]
-        if all(each in now for each in added):
-            returning = [each for each in old if each not in new and each not in now]
-            return [each for each in now if each not in added] + returning or None
+    if all(isinstance(value, dict | None) for value in (old, new, now)):
+        return _reverse_mapping(old or {}, new or {}, now or {})
+    if all(isinstance(value, list | None) for value in (old, new, now)):
+        return _reverse_list(old or [], new or [], now or []) or None
     raise ValueError("the same value has been edited again")
+
+
+def _reverse_mapping(old: dict[str, Any], new: dict[str, Any], now: dict[str, Any]) -> dict[str, Any]:
+    merged = {name: _reverse(old.get(name), new.get(name), now.get(name)) for name in old | new | now}
+    return {name: value for name, value in merged.items() if value is not None}
+
+
+def _reverse_list(old: list[Any], new: list[Any], now: list[Any]) -> list[Any]:
+    added = [item for item in new if item not in old]
+    if any(item not in now for item in added):
+        raise ValueError("the same value has been edited again")
+    kept = [item for item in now if item not in added]
+    returning = [item for item in old if item not in new and item not in now]
+    return kept + returning
 
 
 def refuse_evictions(changes: Iterable[RecordChange], zone: StoredZone) -> Iterator[CommandError]:

@@ -6,7 +6,7 @@ chooses the action and builds the proposal. `reversal.py` decides about the reco
 
 import asyncio
 import shlex
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
@@ -239,23 +239,44 @@ def _find_targets(
     settled: Settled, undos: Undos, name: OwnerName | None
 ) -> tuple[dict[ObjectKey, Target], dict[Subject, str]]:
     """Return the state to give each RecordSet, and why some record sets are left as they are."""
-    history, present, zone = settled.history, settled.present, settled.present.zone
-    steps = [step for each in settled.entries for step in each.steps if name in (None, step.name)]
-    start, own = min((each.first for each in settled.entries), default=0), {id(each) for each in settled.entries}
-    undone, edited = set[Subject](), set[Subject]()
-    for entry in (each for each in history.entries if each.number >= start and id(each) not in own):
-        (undone if undos.is_in_effect(entry.id, history.actions) else edited).update(map(subject_of, entry.steps))
+    history, present = settled.history, settled.present
+    steps = [step for entry in settled.entries for step in entry.steps if name in (None, step.name)]
+    undone, edited = _sort_later_entries(settled, undos)
     records = present.own
-    unpublished = (records[key] for key in find_unpublished_edits(history, records))
-    unseen = (each for each in records.values() if (action := action_of(each)) and action not in history.actions)
-    edited.update((each.key.namespace, each.name, each.type) for each in (*unpublished, *unseen))
+    edited |= _find_unrecorded_edits(history, records)
 
     def is_undone(subject: Subject, record: Record | None) -> bool:
         return subject in undone or (record is not None and undos.is_in_effect(action_of(record), history.actions))
 
     declared = [each for each in records.values() if not each.is_overridable]  # A derived record gives way.
-    reversal = Reversal(steps, rewind(steps), declared, history.items, is_undone, partial(may_have_adopted, zone))
+    is_adoption = partial(may_have_adopted, present.zone)
+    reversal = Reversal(steps, rewind(steps), declared, history.items, is_undone, is_adoption)
     targets, conflicts = reversal.plan({each for each in edited if each[0] in present.readable})
     left_alone = {step.key for step in steps if subject_of(step) in conflicts}
     blocked = {key: each for key, each in settled.blocked.items() if name in (None, present.records[key].name)}
     return {key: each for key, each in blocked.items() if key not in left_alone} | targets, conflicts
+
+
+def _sort_later_entries(settled: Settled, undos: Undos) -> tuple[set[Subject], set[Subject]]:
+    """Return the record sets that an earlier run of this undo has changed since the action, and those that others have."""
+    history = settled.history
+    start = min((entry.first for entry in settled.entries), default=0)
+    own = {id(entry) for entry in settled.entries}
+    undone: set[Subject] = set()
+    edited: set[Subject] = set()
+    for entry in history.entries:
+        if entry.number < start or id(entry) in own:
+            continue
+        subjects = undone if undos.is_in_effect(entry.id, history.actions) else edited
+        subjects.update(map(subject_of, entry.steps))
+    return undone, edited
+
+
+def _find_unrecorded_edits(history: History, records: Mapping[ObjectKey, Record]) -> set[Subject]:
+    """Return the record sets with an edit that the history lacks, because it is blocked, rejected or very recent."""
+    edited = [records[key] for key in find_unpublished_edits(history, records)]
+    for record in records.values():
+        action = action_of(record)
+        if action and action not in history.actions:
+            edited.append(record)
+    return {(record.key.namespace, record.name, record.type) for record in edited}
