@@ -23,13 +23,15 @@ from controllers.api.group import (
     SECRETS,
 )
 from controllers.api.update_key import UPDATE_KEYS
+from dns_api.cli.console.permissions import describe_refusal
 from dns_api.operations.access.tokens import parse_expiry, revoke_token
+from dns_api.operations.output.errors import format_api_error
 from dns_api.standalone.apiserver.users import MAX_REQUESTS_PER_USER
 from dns_api.standalone.resource import Resource
 from dns_api.standalone.tokens import Binding, Role, Token, parse_secret, secret_key
 from lib.base import system
 from lib.kube.client import Client
-from lib.kube.errors import Forbidden
+from lib.kube.errors import Forbidden, from_status
 from lib.kube.objects import ObjectKey, ResourceRef
 from lib.kube.transport import config_with_token
 from tests.dns_api.standalone.rest_client import Response, RestClient
@@ -385,3 +387,12 @@ async def test_zone_admin_cannot_revoke_a_key_for_other_zones(
     await up.client.patch_merge(UPDATE_KEYS, {"spec": spec}, namespace=part.namespace, name=part.name)
     assert (await send(await up.sign_in(ADMIN_ZONE), "delete", keys, OWN)).code == code
     assert (await send(await up.sign_in(ADMIN_NAMESPACE), "delete", keys, OWN)).code == 200
+
+
+async def test_denial_of_a_key_for_other_zones_has_a_cause(up: Installation) -> None:
+    spec = {"partOf": OWN.name, "secretRef": {"name": "shared"}, "names": ["*"], "types": ["A"]}
+    await up.client.patch_merge(UPDATE_KEYS, {"spec": spec}, namespace=SIBLING.namespace, name=SIBLING.name)
+    reply = await send(await up.sign_in(ADMIN_ZONE), "delete", up.resource("updatekeys"), OWN)
+    error = from_status(reply.body)
+    assert describe_refusal(error).startswith("This key also covers other zones.")
+    assert next(format_api_error(error)) == error.message

@@ -81,3 +81,13 @@ async def test_roles_of_several_groups_apply_to_their_own_zones(
     session = await site.with_groups("zone,other")
     pages = [(await session.send(f"/zones/{namespace}/{name}"))[1] for name in ("zone", "other")]
     assert [">Add record<" in each for each in pages] == [True, False]
+
+
+async def test_refusal_names_the_role(site: Site, namespace: str, domain: str) -> None:
+    session = await site.with_token(TokenRequest("viewer", Role.VIEW, zone=domain))
+    refusal = f"Your role, view in zone {namespace}/zone, does not let you"
+    status, error_page = await session.send("/zones/elsewhere/zone/settings")
+    assert status == 403
+    assert refusal in error_page
+    _, form = await session.send("/zones/new", {"zone": f"new.{domain}", "namespace": namespace, "class": "class"})
+    assert refusal in form
