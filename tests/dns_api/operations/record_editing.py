@@ -21,15 +21,19 @@ def import_text(body: str, provider: str) -> ZoneImport:
     return import_zone(read_master_text(HEAD + body, None, "t.zone"), replace(TARGET, provider=reference))
 
 
-def editor(body: str = "", provider: str = "hosted") -> ZoneEditor:
+def stored_zone(provider: str = "hosted") -> StoredZone:
     reference = {"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"}
     zone = {
         "metadata": {"namespace": "a", "name": "t.example"},
         "spec": {"domainName": "t.example", "provider": reference, "zoneClassRef": {"name": "c"}},
     }
+    return StoredZone.parse(zone)
+
+
+def editor(body: str = "", provider: str = "hosted") -> ZoneEditor:
     found = import_text(body, provider)
     manifests = [each | {"metadata": each["metadata"] | {"namespace": "a"}} for each in found.record_sets]
-    return ZoneEditor(StoredZone.parse(zone), [Record(each, found.domain) for each in manifests], "a")
+    return ZoneEditor(stored_zone(provider), [Record(each, found.domain) for each in manifests], "a")
 
 
 def lines(changes: list[Change]) -> list[str]:

@@ -208,6 +208,20 @@ def test_outdated_cache_does_not_take_a_deletion_back():
     assert count_held(compose(inputs(*(changed(each, uid="new") for each in existing), units=stored))) == 0
 
 
+def test_recreated_record_set_that_is_deleted_again_takes_nothing_back():
+    existing = claims(12)
+    stored = units(compose(delete(12, existing)))
+    composed = compose(inputs(deleted(existing[0], 30, uid="new"), units=stored))
+    assert (count_held(composed), count_deleted(composed)) == (12, 0)
+
+
+def test_held_edit_is_not_taken_back_by_another_record_set():
+    existing = claims(20)
+    stored = units(compose(inputs(*map(edited, existing), units=programmed_units(existing), zone_class=GUARDED)))
+    composed = compose(inputs(*map(edited, existing), record_set("rival", "w0"), units=stored, zone_class=GUARDED))
+    assert (count_held(composed), count_deleted(composed), len(items(composed))) == (20, 0, 20)
+
+
 def test_object_name_that_is_reused_for_another_record_releases_nothing():
     stored = units(compose(delete(12, claims(12))))
     reused = changed(record_set("r0000", "other"), uid="new")
