@@ -107,7 +107,7 @@ class NativeCatalog(Catalog):
         self._weights: dict[WireName, tuple[Weights, ZoneWeights]] = {}
         super().__init__()
 
-    @property
+    @property  # type: ignore[explicit-override]  # mypy misses the decorator on a property with a setter.
     @override
     def complete(self) -> bool:
         return self._complete

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
-from typing import Any, Final
+from typing import Any, Final, override
 
 import dns.name
 import dns.rdatatype
@@ -51,7 +51,7 @@ from lib.base.field import FieldError
 from lib.base.text import pluralize
 from lib.kube.objects import Manifest
 from lib.zonemodel import rdtype
-from lib.zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, relative_to, validate_domain_name
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, validate_domain_name
 from lib.zonemodel.records import RecordType, decode_rrset
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import RRset, ZoneData
@@ -79,13 +79,24 @@ class ChangedRecordSet:
 
 
 @dataclass(frozen=True, slots=True)
+class RecordWarning:
+    record: Record
+    text: str
+
+    @override
+    def __str__(self) -> str:
+        return f"{self.record}: {self.text}"
+
+
+@dataclass(frozen=True, slots=True)
 class ZoneImport:
     """The result of an import. `over_limit` counts valid record sets that were omitted because of the limit.
 
     `signer_sets` are the names and types that were left out because signing generates them. For `assumptions` and
     `gap`, see `SourceZone`. `left_alone` has the record sets of other writers and of ownership tracking. Leaving those
     out loses nothing, so they do not count as skipped. `meant_sets` are the names and types that the source would have
-    if its owner names had not lost their trailing dot.
+    if its owner names had not lost their trailing dot. `record_warnings` are those of the `warnings` that admission
+    repeats in the same words.
     """
 
     domain: Fqdn
@@ -102,6 +113,7 @@ class ZoneImport:
     is_fragment: bool = False
     left_alone: Mapping[SetName, Writer] = field(default_factory=dict)
     meant_sets: frozenset[tuple[str, str]] = frozenset()
+    record_warnings: tuple[RecordWarning, ...] = ()
 
     @property
     def manifests(self) -> tuple[Manifest, ...]:
@@ -111,12 +123,7 @@ class ZoneImport:
     @property
     def relative_warnings(self) -> list[str]:
         """The warnings about records, with relative names. Admission uses that form if the Zone does not exist yet."""
-        reworded = []
-        for warning in self.warnings:
-            name, _, rest = warning.partition(" ")
-            if relative := relative_to(Fqdn(name), self.domain):
-                reworded.append(f"{relative} {rest}")
-        return reworded
+        return [f"{each.record.name} {each.record.type}: {each.text}" for each in self.record_warnings]
 
     @property
     def is_exact(self) -> bool:
@@ -271,9 +278,12 @@ class _Importer:
         skipped = {(each.name, each.type) for each in self._skipped}
         importable = [each for each in importable if (each["spec"]["name"], each["spec"]["type"]) not in skipped]
         imported = importable[:limit]
-        for each in imported:
-            subject = Record(each, self._domain)  # Admission uses the same words, so its repetition can be left out.
-            self._warnings += (f"{subject}: {warning}" for warning in record_set_warnings(each, self._domain))
+        record_warnings = tuple(
+            RecordWarning(Record(each, self._domain), text)
+            for each in imported
+            for text in record_set_warnings(each, self._domain)
+        )
+        self._warnings += map(str, record_warnings)
         keys = {(each["spec"]["name"], each["spec"]["type"]) for each in imported}
         return ZoneImport(
             self._domain,
@@ -290,6 +300,7 @@ class _Importer:
             source.is_fragment,
             self._left_alone,
             find_meant_sets(source),
+            record_warnings,
         )
 
     def _skip(self, owner: str, kind: str, reason: SkipReason, detail: str) -> None:

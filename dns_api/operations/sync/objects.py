@@ -5,7 +5,7 @@
 
 import copy
 import json
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -166,6 +166,7 @@ class ObjectPlan:
         record_sets: The RecordSet manifests, with the defaults of the API server.
         differing: The objects that a sync takes over although they differ from their manifests.
         unchecked: The objects that the user may not read.
+        abandoned: A leftover for each object that still exists although its manifest has left the directory.
     """
 
     applied: list[tuple[Declared, Write]] = field(default_factory=list)
@@ -176,6 +177,7 @@ class ObjectPlan:
     differing: list[str] = field(default_factory=list)
     unchecked: list[str] = field(default_factory=list)
     leftovers: list[CommandError] = field(default_factory=list)
+    abandoned: dict[tuple[ResourceRef, ObjectKey], CommandError] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
 
     def list_written(self, ref: ResourceRef) -> dict[ObjectKey, Write]:
@@ -223,7 +225,7 @@ async def plan_objects(
             pending.append(written)
     if pending or record_sets:
         await _simulate(reader, plan, pending, record_sets)
-    plan.leftovers += [each async for each in _describe_removed(reader.client, discovery, list(synced))]
+    plan.abandoned = await _find_abandoned(reader.client, discovery, list(synced))
     return plan
 
 
@@ -351,10 +353,10 @@ def _find_refused_zones(dry_run: DryRun, zones: Mapping[ObjectKey, Declared]) ->
             yield f"{zones[diff.key].document.location}: Zone {diff.key} would be refused: {diff.result.message}"
 
 
-async def _describe_removed(
+async def _find_abandoned(
     client: Client, discovery: Discovery, subjects: Sequence[str]
-) -> AsyncIterator[CommandError]:
-    """Yield a leftover for each object that still exists although its manifest has left the directory."""
+) -> dict[tuple[ResourceRef, ObjectKey], CommandError]:
+    found = {}
     for subject in subjects:
         api_version, kind, path = subject.split(" ", 2)
         key = ObjectKey(*path.split("/", 1))
@@ -365,7 +367,9 @@ async def _describe_removed(
             command = f"dns-api delete {ref.plural} {key.name} -n {key.namespace or 'default'}"
             if ref == ZONES:
                 command = format_zone_deletion(key)
-            yield CommandError(f"{kind} {key} stays, although its manifest is gone", f"to delete it, run `{command}`")
+            problem = f"{kind} {key} stays, although its manifest is gone"
+            found[ref, key] = CommandError(problem, f"to delete it, run `{command}`")
+    return found
 
 
 def format_zone_deletion(zone: ObjectKey) -> str:

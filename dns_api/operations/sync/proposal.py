@@ -189,11 +189,8 @@ class _Builder:
         fix = f"to delete the zone, run `{format_zone_deletion(key)}`"
         if not is_owner:
             fix = f"to delete them, keep a file with only `$ORIGIN {zone.domain}.` and sync with --max-prune 100"
-        self.leftovers = [
-            *self.leftovers,
-            CommandError(problem, f"{fix}; to keep them outside Git, run `{state.release_command}`"),
-        ]
-        self.objects.leftovers = [each for each in self.objects.leftovers if format_zone_deletion(key) not in each.fix]
+        self.leftovers.append(CommandError(problem, f"{fix}; to keep them outside Git, run `{state.release_command}`"))
+        self.objects.abandoned.pop((ZONES, key), None)
 
     async def add_zone(self, plan: ZonePlan) -> list[str]:
         """Add the steps and the report of one target, and return why the manager or the provider would refuse it."""
@@ -335,7 +332,7 @@ class _Builder:
             len(each.decisions.having(Outcome.NEEDS_CONSENT)) for each in self.plans
         )
         is_partial = any(each.imported.deferred for each in self.plans)
-        leftovers = [*self.objects.leftovers, *self.leftovers]
+        leftovers = [*self.objects.leftovers, *self.objects.abandoned.values(), *self.leftovers]
         return SyncPlan(plan, leftovers, differing, self._find_excess(), list(self._list_remarks()), is_partial)
 
     def _find_excess(self) -> CommandError | None:

@@ -101,8 +101,9 @@ def describe_others(plan: ZonePlan) -> Iterator[str]:
 
 def list_warnings(plan: ZonePlan) -> list[str]:
     """Return the importer's warnings, except those about single records, which the review repeats for the changed ones."""
-    subjects = {str(each.wanted.record) for each in plan.decisions.of_files}
-    return [each for each in plan.imported.result.warnings if each.partition(": ")[0] not in subjects]
+    result = plan.imported.result
+    about_records = set(map(str, result.record_warnings))
+    return [each for each in result.warnings if each not in about_records]
 
 
 def list_unserved(plan: ZonePlan) -> Iterator[tuple[Record, CommandError]]:

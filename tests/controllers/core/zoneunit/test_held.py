@@ -215,6 +215,13 @@ def test_recreated_record_set_that_is_deleted_again_takes_nothing_back():
     assert (count_held(composed), count_deleted(composed)) == (12, 0)
 
 
+def test_note_follows_a_second_edit_of_a_held_record():
+    existing = claims(20)
+    stored = units(compose(inputs(*map(edited, existing), units=programmed_units(existing), zone_class=GUARDED)))
+    again = [changed(edited(each), generation=3) for each in existing]
+    assert {item.held.generation for item in items(compose(inputs(*again, units=stored, zone_class=GUARDED)))} == {3}
+
+
 def test_held_edit_is_not_taken_back_by_another_record_set():
     existing = claims(20)
     stored = units(compose(inputs(*map(edited, existing), units=programmed_units(existing), zone_class=GUARDED)))

@@ -16,6 +16,7 @@ from dns_api.cli.console.command import VIEWS
 from dns_api.cli.console.server import MAX_USER_FORM_BYTES, Console
 from dns_api.operations.access.tokens import TokenRequest, create_token, revoke_token
 from dns_api.operations.read.identity import Identity
+from dns_api.operations.read.installation import NAME_PREFIX_LABEL
 from dns_api.standalone.tokens import Role
 from lib.kube.http_transport import HttpTransport
 from tests.dns_api.cli.command import Cli
@@ -67,7 +68,9 @@ async def test_each_role_can_do_exactly_what_the_table_says(
     async def observe(self: HttpTransport, method: str, path: str, query: Mapping[str, str], **options: Any) -> bytes:
         is_group_lookup = path == "/version" or query.get("fieldSelector", "").endswith("/token")
         is_watch_resuming = query.get("limit") == "1"  # Those of the owner's own pages.
-        if self is site.owner._transport and not (method == "GET" and (is_group_lookup or is_watch_resuming)):
+        is_server_lookup = path.endswith("/endpointslices") or query.get("labelSelector") == NAME_PREFIX_LABEL
+        is_own_read = method == "GET" and (is_group_lookup or is_watch_resuming or is_server_lookup)
+        if self is site.owner._transport and not is_own_read:
             as_owner.append(path)
         # The stranger can write to its own namespace. The Zone has no grant for that.
         body = await send(self, method, path, query, **options)

@@ -53,9 +53,16 @@ def test_removed_section_goes_whole():
     assert compare(before, zone(ttl=1), zone(ttl=1)) == ({}, [])
 
 
+def test_empty_section_that_gets_a_field_is_not_removed():
+    before = zone(dnssec={})
+    after = zone(dnssec={"algorithm": 13})
+    assert compare(before, after, before) == ({"spec": after["spec"]}, [])
+
+
 def test_removed_label_leaves_those_of_others():
     live = zone({"ours": "1", "theirs": "1"}, ttl=1)
-    assert compare(zone({"ours": "1"}, ttl=1), zone(ttl=1), live) == ({"metadata": {"labels": {"ours": None}}}, [])
+    unlabeled = zone(ttl=1) | {"metadata": {"name": "z"}}
+    assert compare(zone({"ours": "1"}, ttl=1), unlabeled, live) == ({"metadata": {"labels": {"ours": None}}}, [])
 
 
 def test_secret_has_no_digests_and_is_written_whenever_it_differs():
