@@ -234,6 +234,12 @@ def test_token_stores_a_fallback_beside_an_ingress(user, repository):
     )
 
 
+def test_undo_of_an_edit_needs_no_commit(user, repository):
+    action = user.act("record set www.z0.test A 192.0.2.98")
+    assert "in Git" not in user.run(f"zone undo --action {action} --yes").output
+    assert repository.merge()["status"] == "unchanged"
+
+
 def test_released_record_is_edited_without_a_word_about_git(user, repository):
     assert "in Git" in user.run("record set www.z0.test A 192.0.2.98").output
     user.cluster.delete(*user.cluster.list(SYNC_STATES))
@@ -494,6 +500,8 @@ def test_held_deletion_is_reported_until_a_revert_takes_it_back(user, repository
     assert "change guard will block" in repository.plan().stderr
     repository.run("--timeout 20s", code=1)
     assert "zone confirm" in repository.run(code=3).stderr
+    (soa,) = (each for each in user.run("record list z0.test").stdout.splitlines() if " SOA " in each)
+    assert "Live" in soa
     repository.edit(FILE, "", removed)
     repository.merge()
     assert user.values("old") == {"192.0.2.21"}

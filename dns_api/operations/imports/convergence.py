@@ -23,13 +23,13 @@ from dns_api.operations.imports.pruning import (
     without_counterparts,
 )
 from dns_api.operations.input.routing import members_of, routing_of
+from dns_api.operations.read.digests import canonical_alias, canonical_values
 from dns_api.operations.read.glue import Glue
 from dns_api.operations.read.store import ObjectStatus, Record
 from dns_api.operations.records.editor import ZoneEditor, options_for_numeric_ttl, options_without_alias
 from dns_api.operations.zones.writers import Origin, SetName, Writer
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordType
-from lib.zonemodel.records.rdata import canonical_rdata
 from lib.zonemodel.zonefile.codec import single_line
 
 _DERIVED: Final = Writer(Origin.OTHER_WRITER, "another Zone")
@@ -122,7 +122,14 @@ def _pair_disabled(source: ZoneImport, editor: ZoneEditor) -> list[tuple[Record,
         if source.is_fragment or (new.name, new.type) in served:
             own = [each for each in own if each.disabled]
         # A served RecordSet comes first, and then the disabled one that has these values already.
-        pairs.append((new, min(own, key=lambda each: (each.disabled, _values(each) != _values(new)), default=None)))
+        pairs.append(
+            (
+                new,
+                min(
+                    own, key=lambda each: (each.disabled, canonical_values(each) != canonical_values(new)), default=None
+                ),
+            )
+        )
     return pairs
 
 
@@ -151,7 +158,11 @@ def _plan_disabled(plan: Convergence, editor: ZoneEditor, pairs: Sequence[tuple[
 
 
 def _has_same_answer(old: Record, new: Record) -> bool:
-    return (old.type, _alias(old), _values(old)) == (new.type, _alias(new), _values(new))
+    return (old.type, canonical_alias(old), canonical_values(old)) == (
+        new.type,
+        canonical_alias(new),
+        canonical_values(new),
+    )
 
 
 def _plan_comment(plan: Convergence, old: Record, comment: str | None) -> None:
@@ -234,7 +245,7 @@ def _find_unread_value(
 
     That is likely if such a line has the same name, or if the record set only loses values.
     """
-    before, after = _values(old), _values(new)
+    before, after = canonical_values(old), canonical_values(new)
     if before - after and (new.name, new.type) in source.meant_sets:
         return SkipReason.UNREADABLE, f"a value that it lacks may be in {new.fqdn}, which has lost its trailing dot"
     for line in unplaced if before - after else ():
@@ -243,19 +254,14 @@ def _find_unread_value(
     return None
 
 
-def _values(record: Record) -> set[bytes]:
-    return {canonical_rdata(record.type.code, each) for each in record.rdatas}
-
-
-def list_answer(record: Record) -> list[object]:
-    """Return the TTL, the alias and the values as JSON that is equal for equal records."""
-    return [record.ttl, _alias(record), sorted(each.hex() for each in _values(record))]
-
-
 def is_equal(old: Record, new: Record) -> bool:
     """Compare the records without regard to order and case, and the provider options that the source sets."""
     has_options = _comparable_options(new).items() <= _comparable_options(old).items()
-    return has_options and (old.ttl, _alias(old), _values(old)) == (new.ttl, _alias(new), _values(new))
+    return has_options and (old.ttl, canonical_alias(old), canonical_values(old)) == (
+        new.ttl,
+        canonical_alias(new),
+        canonical_values(new),
+    )
 
 
 def _comparable_options(record: Record) -> dict[str, object]:
@@ -263,11 +269,6 @@ def _comparable_options(record: Record) -> dict[str, object]:
     if isinstance(options.get("tags"), list):  # The order and spelling of Cloudflare's tags have no meaning.
         options["tags"] = comparable_tags(map(str, options["tags"]))
     return options
-
-
-def _alias(record: Record) -> dict[str, object]:
-    alias = record.options.get("alias", {})
-    return {**alias, "dnsName": record.alias.removesuffix(".")}
 
 
 def find_obstacle(

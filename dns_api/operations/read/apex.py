@@ -8,13 +8,14 @@ from typing import Final
 import dns.name
 import dns.rdatatype
 
+from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.group import HOSTED_ZONES
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import ZoneHeader
 from dns_api.operations.read.glue import build_glue, header_of, read_zone_class
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.published import is_secondary_or_catalog, read_published_zone
-from dns_api.operations.read.store import Record, group_by_zone, summarize_status
+from dns_api.operations.read.store import ObjectStatus, Record, group_by_zone, summarize_status
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
@@ -43,7 +44,12 @@ class ApexRecord:
 
     @property
     def status(self) -> str:
-        return summarize_status(self.zone.manifest)
+        """The Zone's status. A change that waits for a confirmation is one of other records."""
+        status = summarize_status(self.zone.manifest)
+        is_other_change = status == ObjectStatus.NEEDS_CONFIRMATION and blocks_record_sets(
+            self.zone.status.blocked_change
+        )
+        return ObjectStatus.LIVE.value if is_other_change else status
 
     @property
     def manager(self) -> str:

@@ -11,27 +11,21 @@ Suppose that `api` has two addresses in Git, and someone on call removes the dea
 then leaves `api` alone, because the digest of `api` in the directory is still that of the last sync.
 """
 
-import hashlib
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Final
 
-import orjson
-
 from controllers.api.sync_state import SYNC_ANNOTATION, SyncMark, read_mark
-from dns_api.operations.imports.convergence import is_equal, list_answer
+from dns_api.operations.imports.convergence import is_equal
 from dns_api.operations.input.routing import members_of, routing_of
+from dns_api.operations.read.digests import digest_record, digest_written
 from dns_api.operations.read.store import Record
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.sync.state import State
 
 _NOT_CONTENT: Final = ("zoneRef", "provider", "adoption")
-
-
-def digest_of(value: object, chars: int = 12) -> str:
-    return hashlib.sha256(orjson.dumps(value, option=orjson.OPT_SORT_KEYS)).hexdigest()[:chars]
 
 
 def declared_content(record: Record) -> dict[str, object]:
@@ -72,17 +66,8 @@ class Wanted:
 
     def mark(self, record: Record, state: State) -> Record:
         """Return `record` with the annotation that says that this sync has written it."""
-        mark = SyncMark(state.directory, state.id, self.digest, _digest_answer(record))
+        mark = SyncMark(state.directory, state.id, self.digest, digest_written(record))
         return record.with_annotation(SYNC_ANNOTATION, str(mark))
-
-
-def digest_record(record: Record) -> str:
-    options = {name: value for name, value in record.options.items() if name != "comment"}
-    return digest_of([list_answer(record), record.disabled, options])
-
-
-def _digest_answer(record: Record) -> str:
-    return digest_record(record)[:8]
 
 
 class Outcome(Enum):
@@ -135,7 +120,7 @@ def mark_of(record: Record) -> SyncMark | None:
 def is_edited(record: Record) -> bool:
     """Return whether the TTL, the values or the options of a synced RecordSet are not those that the sync has left."""
     mark = mark_of(record)
-    return mark is not None and mark.written != _digest_answer(record)
+    return mark is not None and mark.written != digest_written(record)
 
 
 def _is_synced(record: Record, state: State) -> bool:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from dns_api.operations.change.manifests import overlay
-from dns_api.operations.sync.edits import digest_of
+from dns_api.operations.read.digests import digest_of
 from lib.kube.objects import Manifest
 
 type Path = tuple[str, ...]

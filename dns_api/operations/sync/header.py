@@ -15,9 +15,9 @@ from dns_api.operations.imports.apply import requested_apex
 from dns_api.operations.imports.convergence import format_header
 from dns_api.operations.imports.header import complete_apex, find_class_claim
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.digests import digest_of
 from dns_api.operations.read.glue import header_of
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.sync.edits import digest_of
 from dns_api.operations.sync.state import State
 from dns_api.operations.sync.targets import Declaration
 from dns_api.operations.zones.lifecycle import ZoneRequest, is_dedicated

@@ -23,6 +23,7 @@ from dns_api.operations.imports.convergence import Convergence, find_obstacle, p
 from dns_api.operations.imports.importer import ZoneImport
 from dns_api.operations.imports.proxy import merge_proxy_settings
 from dns_api.operations.imports.pruning import PrunedShare
+from dns_api.operations.read.digests import digest_record
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import Owner, Record, short_name
 from dns_api.operations.records.editor import ZoneEditor
@@ -33,7 +34,6 @@ from dns_api.operations.sync.edits import (
     Wanted,
     decide,
     declared_content,
-    digest_record,
     mark_of,
 )
 from dns_api.operations.sync.header import HeaderDecision, decide_header

@@ -5,13 +5,14 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 
 from controllers.api.proxy import PROXIABLE_TYPES
-from controllers.api.sync_state import SYNC_STATES, read_mark
+from controllers.api.sync_state import SYNC_STATES, SyncMark, read_mark
 from controllers.api.traits import traits_of
 from dns_api.operations.change.checks.evidence import MAX_LISTED, Evidence
 from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.proposal import Fate
 from dns_api.operations.change.proxy_warnings import find_proxy_warnings
 from dns_api.operations.change.records import Change, split_replacements
+from dns_api.operations.read.digests import digest_written
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import Owner, Record, short_name
 from dns_api.operations.read.switches import find_health_warnings
@@ -90,7 +91,8 @@ async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
     for change in (
         each for effect in evidence.having(Fate.KEPT) if not effect.is_from_directory for each in effect.changes
     ):
-        if change.old and _edits_answer(change) and (mark := read_mark(change.old.meta.annotations)):
+        mark = read_mark(change.old.meta.annotations) if change.old else None
+        if change.old and mark and _departs_from(mark, change):
             synced[mark.directory, mark.state_id].append(change.old)
     for (directory, state_id), records in synced.items():
         if await _is_released(evidence.reader, directory.namespace, state_id):
@@ -106,8 +108,11 @@ async def _is_released(reader: Reader, namespace: str, state_id: str) -> bool:
     return False
 
 
-def _edits_answer(change: Change) -> bool:
-    return change.new is None or change.old is None or change.new.format_lines() != change.old.format_lines()
+def _departs_from(mark: SyncMark, change: Change) -> bool:
+    """An edit that restores what the sync has written, such as the undo of an earlier edit, needs no commit."""
+    if change.new is None or change.old is None:
+        return True
+    return change.new.format_lines() != change.old.format_lines() and digest_written(change.new) != mark.written
 
 
 async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:

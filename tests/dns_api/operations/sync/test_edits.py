@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from dns_api.operations.read.digests import digest_record
 from dns_api.operations.read.store import Owner
 from dns_api.operations.records.editor import ZoneEditor
-from dns_api.operations.sync.edits import Outcome, Wanted, decide, digest_record
+from dns_api.operations.sync.edits import Outcome, Wanted, decide
 from dns_api.operations.sync.state import State
 from lib.kube.objects import ObjectKey
 from tests.dns_api.operations.record_editing import editor, stored_zone
