@@ -12,9 +12,9 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, HOSTNAME_ANNOTA
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS
 from controllers.apps.endpoint import decide, selection
 from controllers.apps.registry import AppsConfig
+from controllers.core.zoneunit import batches
 from controllers.core.zoneunit import cache as core_cache
 from controllers.core.zoneunit import controller as core_controller
-from controllers.core.zoneunit import guard
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS
 from controllers.providers.shared.lifecycle.ownership import tracker
 from controllers.providers.shared.lifecycle.ownership.review import Review
@@ -136,7 +136,7 @@ def test_setting_that_changed_during_a_restart_reaches_every_record_or_the_guard
 ) -> None:
     monkeypatch.setattr(core_cache, "MAX_RESUMED", 2)
     # Each reconcile's changes would pass the guard, unless they happened to meet in its window.
-    monkeypatch.setattr(guard, "QUIET_PERIOD_S", 0)
+    monkeypatch.setattr(batches, "QUIET_PERIOD_S", 0)
     cluster, (site,), minimum_s = fleet.cluster, fleet.sites, 7200
     change_guard = {"maxPercent": 90, "minRecords": 1} if is_guarded else None
 
