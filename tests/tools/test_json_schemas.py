@@ -34,6 +34,7 @@ def test_unknown_fields_wrong_bodies_and_provider_options_are_checked() -> None:
 @pytest.mark.slow
 def test_valid_examples_are_accepted() -> None:
     paths = {*ROOT.glob("examples/**/*.yaml"), *ROOT.glob("crds/providers/*.yaml")} - {WRONG, CHART_VALUES}
+    paths -= set(ROOT.glob("examples/ci/*.yaml"))  # Workflows.
     documents = [(path, each) for path in paths for each in yaml.safe_load_all(path.read_text()) if each]
     ours = [(path, each) for path, each in documents if "dns.appthrust.io/" in each.get("apiVersion", "")]
     assert ours

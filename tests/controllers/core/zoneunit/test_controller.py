@@ -44,7 +44,7 @@ from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import REJECTION_TTL_S
 from lib.base.timestamp import utc_now
 from lib.kube.client import Client
-from lib.kube.errors import Conflict, Invalid, ResourceNotServed, StatusCause, TooLarge
+from lib.kube.errors import AlreadyExists, Conflict, Invalid, ResourceNotServed, StatusCause, TooLarge
 from lib.kube.informer import Informer
 from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from lib.kube.transport import ClientConfig
@@ -230,7 +230,7 @@ async def settle(harness: Harness) -> dict[str, dict[str, Any]]:
                 await harness.until_seen(ref, ObjectKey.parse(each), each["metadata"]["resourceVersion"])
         # Each step is long enough for provisional statuses to be written.
         for _ in range(2):
-            with suppress(Conflict):
+            with suppress(Conflict, AlreadyExists):  # The runtime retries after either, which a stale cache causes.
                 await harness.reconcile_at(harness.now - 1000 + PROVISIONAL_STATUS_DELAY_S)
     assert not any(WRITE_IN_PROGRESS in unit["metadata"].get("annotations", {}) for unit in stored[2])
     items = [item for unit in stored[2] for item in unit["spec"].get("recordSets", ())]
