@@ -93,7 +93,8 @@ class ProcessDriver(Driver):
             self.process.assert_running()
 
     def class_spec(self, policy: str) -> Object:
-        return {"parameters": {}, **deepcopy(self.zone_class["spec"])}
+        # The checks delete whole zones, which a class for real use protects.
+        return {"parameters": {}, **deepcopy(self.zone_class["spec"]), "deletionProtection": False}
 
     def prepare_zone(self, domain: str) -> None:
         self._domains = [domain]
