@@ -203,7 +203,8 @@ class StoredRecordSet:
 
     @property
     def is_rejected(self) -> bool:
-        return self.conditions.is_rejected
+        """A partial RecordSet is an item of a ZoneUnit, so it is published and keeps its name even if it is frozen."""
+        return self.conditions.is_rejected and not is_partial(self.manifest)
 
     @property
     def is_unpublished(self) -> bool:

@@ -74,6 +74,7 @@ def build_object(resource: Resource, zone: ObjectKey, name: str = "") -> Object:
     bodies: dict[str, Object] = {
         "Zone": {"spec": {"domainName": "example.com", "zoneClassRef": {"name": zone.name}}},
         "ZoneUnit": {"spec": {"zone": {"ref": zone._asdict()}}},
+        "SyncState": {"spec": {"name": "git", "id": "0123abcd", "zoneRef": zone._asdict()}},
         "RecordWithdrawalWaiver": {"spec": {"claimRef": {"name": zone.name, "uid": f"recordwithdrawals/{zone}"}}},
         "Event": {"involvedObject": {"kind": "RecordSet", "name": zone.name, "uid": f"recordsets/{zone}"}},
         "SelfSubjectReview": {},

@@ -57,6 +57,7 @@ NOBODY: Final = "- - -"
 # `create` differs from the other writes only where it is given as a fourth word.
 TABLE: Final = {
     "recordsets.dns.appthrust.io": ("view edit edit", "view edit edit"),
+    "syncstates.dns.appthrust.io": ("view edit edit", "view edit edit"),
     "zones.dns.appthrust.io": ("view admin admin", "view admin - -"),
     "recordwithdrawals.dns.appthrust.io": ("view admin admin", "view admin admin"),
     "endpointrecordsets.endpoint.dns.appthrust.io": ("view edit edit", NOBODY),
@@ -343,7 +344,7 @@ async def test_reviews_answer_for_the_user(up: Installation) -> None:
     review = await send(user, "create", up.resource("selfsubjectreviews"), OWN)
     assert review.body["status"]["userInfo"]["username"] == "token:alice"
     rules = (await send(user, "create", up.resource("selfsubjectrulesreviews"), OWN)).body["status"]["resourceRules"]
-    assert {each["resources"][0] for each in rules if "patch" in each["verbs"]} == {"recordsets"}
+    assert {each["resources"][0] for each in rules if "patch" in each["verbs"]} == {"recordsets", "syncstates"}
 
 
 @pytest.mark.parametrize("end", ["revocation", "expiry", "revocation of a group"])
