@@ -146,7 +146,7 @@ def test_another_server_group_is_refused_until_the_owner_decides_about_pointers_
         child.wait_for("Finished")
 
 
-def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() -> None:
+def test_a_move_is_only_an_edit_of_settings_and_suspends_the_verification_of_withdrawals() -> None:
     with run_moving_site("external") as (site, zone):
         cluster = site.cluster
         for _ in range(2):
@@ -166,9 +166,10 @@ def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() 
         zone.start(away, step="Finish")
         zone.wait_for("Finished")
         cluster.world.poll_until(is_verified, lambda: str(cluster.list(RECORD_WITHDRAWALS)))
-        assert revision() == before
-        publish(site, SHOP, "shop")
         assert revision() == before + 1
+        assert "Changed the settings" in cluster.cli.ok("zone", "history", "--since", "1h")
+        publish(site, SHOP, "shop")
+        assert revision() == before + 2
 
         assert is_verified()
         zone.start(site.public)
