@@ -87,28 +87,31 @@ def plan_records(
     disabled = _pair_disabled(source, editor)
     leaving = {*pruned, *(old.key for _, old in disabled if old)}
     for new, old in _pair_with_served(source, editor):
-        comment = _imported_comment(new)
         if _is_derived_here(new, editor):
             plan.left_alone[new.fqdn, new.type] = _DERIVED
         elif not is_own_listing and _needs_fallback(editor, new):
             _plan_fallback(plan, editor, new, source, unplaced)
         elif old and is_equal(old, new) and not (editor.is_own(old) and _lacks_adoption(old, new)):
-            if editor.is_own(old):
-                _plan_comment(plan, old, comment)
-            elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
-                plan.left_alone[new.fqdn, new.type] = Writer(Origin.OTHER_WRITER, _name_holder(old))
+            _plan_equal(plan, editor, old, new)
         elif obstacle := find_obstacle(editor, new, leaving) or (
             old and _find_unread_value(old, new, source, unplaced)
         ):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
             fields = _merge_fields(editor.find(new.name, new.type) or old, new)
-            plan.changes.append(editor.put(new.name, new.type, fields).with_comment(comment))
+            plan.changes.append(editor.put(new.name, new.type, fields).with_comment(_imported_comment(new)))
     _plan_disabled(plan, editor, disabled)
     deleted = without_counterparts(list(pruned.values()), ((each.name, each.type) for each in plan.skipped))
     plan.changes += map(editor.remove, deleted)
     plan.pruned = PrunedShare(len(deleted), len(list_prunable(editor)))
     return plan
+
+
+def _plan_equal(plan: Convergence, editor: ZoneEditor, old: Record, new: Record) -> None:
+    if editor.is_own(old):
+        _plan_comment(plan, old, _imported_comment(new))
+    elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
+        plan.left_alone[new.fqdn, new.type] = Writer(Origin.OTHER_WRITER, _name_holder(old))
 
 
 def _pair_disabled(source: ZoneImport, editor: ZoneEditor) -> list[tuple[Record, Record | None]]:

@@ -12,7 +12,7 @@ then leaves `api` alone, because the digest of `api` in the directory is still t
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Final
@@ -24,6 +24,7 @@ from dns_api.operations.read.digests import digest_record, digest_written
 from dns_api.operations.read.store import Record
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.sync.state import State
+from lib.kube.objects import ObjectKey
 
 _NOT_CONTENT: Final = ("zoneRef", "provider", "adoption")
 
@@ -139,22 +140,33 @@ def decide(wanted: Sequence[Wanted], editor: ZoneEditor, namespace: str, state: 
     others = {each.key: each for each in unpaired if not _is_synced(each, state)}
     synced = len(removed) + sum(live is not None and state.has_written(mark_of(live)) for _, live in pairs)
 
-    decisions = []
-    for each, live in pairs:
-        excluded = editor.excluded_by(each.record.name, each.record.type) if not each.record.disabled else []
-        rivals = [other for other in excluded if other.key in others]
-        mark = mark_of(live) if live else None
-        last = mark.declared if mark and state.has_written(mark) else state.digests.get(each.subject)
-        decisions.append(Decision(each, live, rivals, _judge(each, live, rivals, last, overwrite=overwrite), last))
+    decisions = [_decide_one(each, live, editor, others, state, overwrite=overwrite) for each, live in pairs]
     replaced = {rival.key for each in decisions if each.outcome is not Outcome.KEEPS_EDIT for rival in each.rivals}
-    # Suppose that a CNAME has replaced `www A` and `www TXT`. If the file brings TXT back, the name needs its A too.
-    decisions = [
-        replace(each, outcome=Outcome.REPLACES_EDIT)
-        if each.outcome is Outcome.KEEPS_EDIT and any(rival.key in replaced for rival in each.rivals)
-        else each
-        for each in decisions
-    ]
+    decisions = [_follow_rivals(each, replaced) for each in decisions]
     return Decisions(decisions, removed, [each for each in others.values() if each.key not in replaced], synced)
+
+
+def _decide_one(
+    wanted: Wanted,
+    live: Record | None,
+    editor: ZoneEditor,
+    others: Container[ObjectKey],
+    state: State,
+    *,
+    overwrite: bool,
+) -> Decision:
+    excluded = [] if wanted.record.disabled else editor.excluded_by(wanted.record.name, wanted.record.type)
+    rivals = [each for each in excluded if each.key in others]
+    mark = mark_of(live) if live else None
+    last = mark.declared if mark and state.has_written(mark) else state.digests.get(wanted.subject)
+    return Decision(wanted, live, rivals, _judge(wanted, live, rivals, last, overwrite=overwrite), last)
+
+
+def _follow_rivals(decision: Decision, replaced: Container[ObjectKey]) -> Decision:
+    """Suppose that a CNAME has replaced `www A` and `www TXT`. If the file brings TXT back, the name needs its A too."""
+    if decision.outcome is Outcome.KEEPS_EDIT and any(rival.key in replaced for rival in decision.rivals):
+        return replace(decision, outcome=Outcome.REPLACES_EDIT)
+    return decision
 
 
 def _judge(

@@ -25,6 +25,7 @@ from lib.kube.errors import Forbidden
 
 _DECLARED: Final = "@ SOA declared"
 _SERVED: Final = "@ SOA served"
+_IGNORED: Final = ("minSerial", "ttl", "nsTTL")
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,44 +53,56 @@ async def decide_header(
     apex = requested_apex(source, request)
     if (apex.serial is None and not apex.parameters["nameServers"]) or not zone.is_readable:
         return HeaderDecision(request)
-    soa = {
-        name: each for name, each in apex.parameters.get("soa", {}).items() if name not in ("minSerial", "ttl", "nsTTL")
-    }
-    digest = digest_of([soa, sorted(each["name"] for each in apex.parameters["nameServers"])])
+    digest = _digest_declared(apex)
     last, live = state.digests.get(_DECLARED), header_of(zone_class, zone.domain)
     served = digest_of(_without_ttls(live)) if live else ""
     decision = HeaderDecision(request, {_DECLARED: digest} | ({_SERVED: served} if served else {}), digest != last)
     if declaration.destination.creation:
         return replace(decision, request=replace(request, apex=apex))
     if last is None or live is None or is_declared:  # The importer then only reports name servers that differ.
-        return (
-            replace(decision, request=replace(request, apex=Apex(None, apex.parameters)))
-            if decision.is_new
-            else decision
-        )
+        without_serial = replace(request, apex=Apex(None, apex.parameters))
+        return replace(decision, request=without_serial) if decision.is_new else decision
+    return await _compare(reader, declaration, apex, live, state, decision, overwrite=overwrite)
 
+
+def _digest_declared(apex: Apex) -> str:
+    soa = {name: each for name, each in apex.parameters.get("soa", {}).items() if name not in _IGNORED}
+    return digest_of([soa, sorted(each["name"] for each in apex.parameters["nameServers"])])
+
+
+async def _compare(
+    reader: Reader,
+    declaration: Declaration,
+    apex: Apex,
+    live: ZoneHeader,
+    state: State,
+    unchanged: HeaderDecision,
+    *,
+    overwrite: bool,
+) -> HeaderDecision:
+    """Decide for a zone that was synced before. `unchanged` is the decision that leaves its ZoneClass alone."""
+    zone, zone_class = declaration.zone, declaration.destination.zone_class
     wanted = digest_of(_without_ttls(source_header(complete_apex(apex, zone_class), zone.domain)))
+    served = unchanged.digests[_SERVED]
     is_edited = state.digests.get(_SERVED) not in (None, served)
-    if wanted == served or not (decision.is_new or is_edited):
-        return decision
+    if wanted == served or not (unchanged.is_new or is_edited):
+        return unchanged
     subject, place = f"the SOA and NS records of {zone.domain}", declaration.locate("@", "SOA")
-    as_before = {name: each for name, each in state.digests.items() if name in (_DECLARED, _SERVED)}
+
+    def leave(problem: str, fix: str) -> HeaderDecision:
+        as_before = {name: each for name, each in state.digests.items() if name in (_DECLARED, _SERVED)}
+        return HeaderDecision(unchanged.request, as_before, leftovers=(CommandError(f"{subject} {problem}", fix),))
+
     if not await _has_own_class(reader, declaration):
-        problem = (
-            f"{subject} differ from {place}, and come from ZoneClass {zone.class_key}, which is not this zone's alone"
-        )
-        leftover = CommandError(problem, "make the file equal to `dns-api zone export`, or change that class")
-        return HeaderDecision(request, as_before, leftovers=(leftover,)) if decision.is_new else decision
-    if not decision.is_new and not overwrite:
+        problem = f"differ from {place}, and come from ZoneClass {zone.class_key}, which is not this zone's alone"
+        fix = "make the file equal to `dns-api zone export`, or change that class"
+        return leave(problem, fix) if unchanged.is_new else unchanged
+    if not unchanged.is_new and not overwrite:
         lines = " and ".join(f"`@ {each}`" for each in _without_ttls(live))
-        leftover = CommandError(
-            f"{subject} were changed, and stay so", f"commit {lines} to {place}, or use --overwrite"
-        )
-        return HeaderDecision(request, as_before, leftovers=(leftover,))
+        return leave("were changed, and stay so", f"commit {lines} to {place}, or use --overwrite")
     notes = (f"Replaces an edit: {subject} were changed",) if is_edited else ()
-    return HeaderDecision(
-        replace(request, apex=apex, with_class=True), {_DECLARED: digest, _SERVED: wanted}, True, notes
-    )
+    request = replace(unchanged.request, apex=apex, with_class=True)
+    return HeaderDecision(request, unchanged.digests | {_SERVED: wanted}, True, notes)
 
 
 async def _has_own_class(reader: Reader, declaration: Declaration) -> bool:
