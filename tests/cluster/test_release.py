@@ -9,6 +9,7 @@ import dns.message
 import dns.query
 import pytest
 
+from controllers.api.group import CONFIRM_CHANGE
 from tests.cluster.product import ClusterProduct
 from tests.cluster.release import CHANGED_CRD, SETTINGS, Release
 from tests.dns_api.standalone.kubectl.command import Command
@@ -86,7 +87,9 @@ def test_zones_survive_upgrade_rollback_uninstall_and_reinstall(
     product.join()
     product.start_processes()
     assert_still_works(product, kubectl, before, "installed-again")
-    # The example has deletion protection, which would hold the records that are deleted along with their Zone.
+    # The example has deletion protection, which holds these deletions unless the Zone's UID confirms them.
+    uid = kubectl.json("get", "zone/example.com")["metadata"]["uid"]
+    kubectl.ok("annotate", "zone/example.com", f"{CONFIRM_CHANGE}={uid}")
     for kind in ("recordset", "zone"):
         kubectl.ok("delete", kind, "--all", "--timeout=60s")
 

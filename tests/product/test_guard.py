@@ -149,20 +149,24 @@ async def test_reverting_changes_unblocks_zone(harness: Harness) -> None:
 @pytest.mark.cluster
 async def test_blocked_changes_stay_blocked_when_guard_is_removed(harness: Harness, how: str) -> None:
     await set_up(harness, *HOSTS)
-    await delete_all(harness, HOSTS[:12])
-    await harness.apply(MOVED[12].manifest())
-    confirmation = await until_blocked(harness, "12 of 20 programmed record sets would be deleted and 1 changed")
+    # The edits come first, because held edits count toward a later deletion however slowly the API server answers.
+    await apply_all(harness, MOVED[:12])
+    await until_blocked(harness, "12 changed")
+    await harness.delete(RECORD_SETS, HOSTS[12].name)
+    confirmation = await until_blocked(harness, "1 of 20 programmed record sets would be deleted and 12 changed")
     if how == "class gone":
         await harness.delete(ZONE_CLASSES, ZONE_CLASS)
         await harness.until_deleted(ZONE_CLASSES, ZONE_CLASS)
     await harness.apply(guarded())
     await harness.publish(claim("new", "A", "192.0.2.200"))
-    assert await until_blocked(harness, "12 of 21 programmed record sets would be deleted and 1 changed at once.")
+    assert await until_blocked(harness, "1 of 21 programmed record sets would be deleted and 12 changed at once.")
     harness.assert_answered(HOSTS)
     await annotate(harness, confirmation)
-    await harness.until_programmed(RECORD_SETS, MOVED[12].name)
+    for each in MOVED[:12]:
+        await harness.until_programmed(RECORD_SETS, each.name)
     await until_unblocked(harness)
-    harness.assert_answered([MOVED[12], *HOSTS[13:]])
+    harness.assert_answered([*MOVED[:12], *HOSTS[13:]])
+    assert harness.rcode(HOSTS[12].owner, "A") == "NXDOMAIN"
 
 
 @pytest.mark.slow
