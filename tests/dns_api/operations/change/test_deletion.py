@@ -1,12 +1,18 @@
 """When `dns-api delete` asks before it deletes RecordSets, and which of them it marks as confirmed."""
 
+import asyncio
+from contextlib import nullcontext
+
 import pytest
 
+from controllers.api.condition import PROTECTION_MESSAGE
 from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.derived import ENDPOINT_MANAGER
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO, RECORD_SETS, ZONES
 from dns_api.operations.change.deletion import Deletion
+from dns_api.operations.change.result import Result, Status
+from dns_api.operations.output.errors import UnconfirmedError
 from lib.kube.objects import ObjectKey
 from tests.dns_api.operations.objects import (
     DELETING,
@@ -98,3 +104,23 @@ async def test_only_what_the_user_has_seen_is_marked_as_confirmed(api, client):
     marks = {name: each["metadata"].get("annotations", {}) for name, each in stored(api, "RecordSet").items()}
     assert [name for name, each in marks.items() if CONFIRM_DELETION in each] == ["a"]
     assert [name for name, each in marks.items() if each] == ["a", "b"]
+
+
+@pytest.mark.parametrize(
+    ("targets", "deeds", "is_undoable"),
+    [(named("a"), ["deleted"], True), (named("a"), [], False), ([ZONE, *named("a")], ["deleted"], False)],
+)
+async def test_undo_is_offered_if_records_went_from_a_zone_that_stays(api, client, targets, deeds, is_undoable):
+    store(api, protected(), zone(), *THREE)
+    result = (await Deletion.read(client, "own", targets)).with_action(Result(Status.LIVE, deeds))
+    assert (bool(result.action), bool(result.undoable)) == (is_undoable, is_undoable)
+
+
+@pytest.mark.parametrize("zones", [[zone()], [zone(), zone("new")]], ids=["lost", "handed over"])
+async def test_held_deletion_ends_the_wait_unless_another_zone_takes_over(api, client, zones):
+    store(api, protected(), *zones, *THREE)
+    deletion = await Deletion.read(client, "own", [ZONE, *named("a")])
+    accepted = {"type": "Accepted", "status": "Unknown", "reason": "Reconciling", "observedGeneration": 1}
+    deletion.observe(record_set("a", state={"conditions": [accepted | {"message": PROTECTION_MESSAGE}]}))
+    with pytest.raises(UnconfirmedError) if len(zones) == 1 else nullcontext():
+        assert await deletion.wait_unless_held(asyncio.sleep(1, "gone"), [RECORD_SETS]) == "gone"

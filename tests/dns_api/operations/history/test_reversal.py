@@ -4,9 +4,10 @@ import pytest
 
 from controllers.api.group import DESCRIPTION
 from controllers.api.zone_history import Declaration, RecordChange
+from controllers.api.zone_unit import parse_zone_unit
 from dns_api.operations.history.reversal import Reversal, subject_of
 from dns_api.operations.history.targets import rewind
-from tests.dns_api.operations.objects import INCLUDED, REJECTED, content, record, record_set
+from tests.dns_api.operations.objects import INCLUDED, REJECTED, content, record, record_set, unit
 
 AS_IT_IS, DELETED = "as it is", "deleted"
 CNAME, TEXT = content("www", "a.test", "CNAME"), content("www", "text", "TXT")
@@ -160,3 +161,45 @@ def test_address_stays_only_if_a_later_record_keeps_the_cname_out(later, is_in_t
     steps = [step(CNAME, None, "alias"), step(None, addresses(1))]
     targets, conflicts = plan(steps, present(addresses(1)), later, is_edited=False)
     assert (len(conflicts), "www" in targets) == (is_in_the_way, not is_in_the_way)
+
+
+def test_cname_does_not_keep_itself_out():
+    steps = [step(CNAME, content("www", "b.test", "CNAME")), step(None, TEXT | {"disabled": True}, "text")]
+    assert plan(steps, present(content("www", "b.test", "CNAME")), is_edited=False)[1] == []
+
+
+def test_undo_of_a_disabling_enables_the_record_set_with_its_later_ttl():
+    disabling = step(addresses(1), None, disabled=True, before=None)
+    (target,) = plan([disabling], present(addresses(1, ttl=5) | {"disabled": True}))[0].values()
+    assert (target.content, target.disabled) == (addresses(1, ttl=5), False)
+
+
+def test_comment_that_was_removed_does_not_keep_a_new_record_set():
+    created = step(None, addresses(1), after=Declaration(notes={DESCRIPTION: "own"}))
+    assert plan([created], present(addresses(1)))[0]["www"].is_absent
+
+
+def test_change_that_nobody_has_made_is_not_undone():
+    assert plan([step(None, addresses(1), incidental=True)], present(addresses(1))) == ({}, [])
+
+
+def test_undo_of_a_rename_brings_the_earlier_object_back_unless_there_is_a_third():
+    steps = [step(addresses(1), None, "old"), step(None, addresses(2), "new")]
+    for name, expected in (("new", {"old": addresses(1), "new": None}), ("third", {"third": addresses(1)})):
+        targets, _ = plan(steps, present(addresses(2), name))
+        assert {name: each.content for name, each in targets.items()} == expected
+
+
+def test_record_set_that_is_left_alone_gets_no_target_under_its_new_name():
+    steps = [step(CNAME, None, "alias"), step(None, addresses(1))]
+    targets, _ = plan(steps, present(addresses(1), "other"), present(TEXT, "later"))
+    assert "other" not in targets
+
+
+@pytest.mark.parametrize(("generation", "expected"), [(1, []), (2, ["its TTL has been changed again"])])
+def test_published_ttl_counts_unless_the_record_set_has_been_edited_since(generation, expected):
+    steps, published = [step(addresses(1), addresses(1, ttl=30))], record_set("www", addresses(1, ttl=30))
+    (item,) = parse_zone_unit(unit(published)).spec.record_sets
+    now = present(addresses(1, ttl=5), meta={"generation": generation})
+    reversal = Reversal(steps, rewind(steps), [now], {now.key: item}, lambda *_: False, lambda *_: False)
+    assert list(reversal.plan({subject_of(steps[0])})[1].values()) == expected

@@ -113,3 +113,42 @@ def test_cname_that_must_go_for_one_type_brings_the_others_back():
     assert [each.outcome for each in decisions.of_files] == [Outcome.REPLACES_EDIT] * 2
     assert decisions.others == []
     assert compare(ONE + TEXT, ONE + TEXT, records(CNAME)).others == records(CNAME)
+
+
+def with_meta(record, **meta):
+    return replace(record, manifest=record.manifest | {"metadata": record.manifest["metadata"] | meta})
+
+
+@pytest.mark.parametrize(
+    "live", [with_meta(*records(ONE), namespace="b"), replace(*records(ONE), owner=Owner("Ingress", "", True))]
+)
+def test_record_of_another_team_or_of_a_source_is_not_the_one_in_the_file(live):
+    (decision,) = compare("", ONE, [live]).of_files
+    assert decision.live is None
+
+
+def test_changed_file_names_the_cname_that_it_replaces():
+    live = [*synced(ONE), *records(CNAME)]
+    assert outcomes(ONE, TWO, live) == [Outcome.REPLACES_EDIT]
+
+
+def test_disabled_record_in_the_file_replaces_no_cname():
+    (declared,) = wanted(ONE)
+    declared = replace(declared, record=with_spec(declared.record, disabled=True))
+    decisions = decide([declared], ZoneEditor(stored_zone(), records(CNAME), "a"), "a", STATE, overwrite=False)
+    assert ([each.outcome for each in decisions.of_files], decisions.others) == ([Outcome.FOLLOWS_FILE], records(CNAME))
+
+
+def test_record_of_another_directory_needs_consent():
+    other = replace(STATE, directory=ObjectKey("a", "b"))
+    assert outcomes("", ONE, synced(TWO, state=other)) == [Outcome.NEEDS_CONSENT]
+
+
+def test_what_counts_as_equal_to_the_file():
+    (declared,), (live,) = wanted(ONE), records(ONE)
+    weighted = with_spec(live, options={"routing": {"weighted": [{"value": "192.0.2.1", "weight": 0}]}})
+    assert declared.matches(live)
+    assert not replace(declared, is_adjusted=True).matches(live)
+    # Only a manifest can say that a record has no weights.
+    assert declared.matches(weighted)
+    assert not replace(declared, manifest_location="www.yaml").matches(weighted)
