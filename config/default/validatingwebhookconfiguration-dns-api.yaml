@@ -51,6 +51,19 @@ webhooks:
       port: 443
   failurePolicy: Fail
   matchPolicy: Equivalent
+  name: chart-zoneclasses.validate.dns.appthrust.io
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/dns.appthrust.io/v1alpha1/zoneclasses
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
   name: zoneclasses.validate.dns.appthrust.io
   rules:
   - apiGroups:
@@ -86,6 +99,19 @@ webhooks:
     resources:
     - zoneclasses/status
     scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/dns.appthrust.io/v1alpha1/zones
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
+  name: chart-zones.validate.dns.appthrust.io
   sideEffects: None
   timeoutSeconds: 10
 - admissionReviewVersions:
@@ -412,6 +438,19 @@ webhooks:
       port: 443
   failurePolicy: Fail
   matchPolicy: Equivalent
+  name: chart-cloudflareidentities.validate.cloudflare.dns.appthrust.io
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/cloudflare.dns.appthrust.io/v1alpha1/cloudflareidentities
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
   name: cloudflareidentities.validate.cloudflare.dns.appthrust.io
   rules:
   - apiGroups:
@@ -447,6 +486,71 @@ webhooks:
     resources:
     - cloudflareidentities/status
     scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/hosted.dns.appthrust.io/v1alpha1/hostedzones
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
+  name: hostedzones.validate.hosted.dns.appthrust.io
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/rfc2136.dns.appthrust.io/v1alpha1/rfc2136identities
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
+  name: chart-rfc2136identities.validate.rfc2136.dns.appthrust.io
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/rfc2136.dns.appthrust.io/v1alpha1/rfc2136identities
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
+  name: rfc2136identities.validate.rfc2136.dns.appthrust.io
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/rfc2136.dns.appthrust.io/v1alpha1/rfc2136identities/status
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
+  name: rfc2136identities-status.validate.rfc2136.dns.appthrust.io
+  sideEffects: None
+  timeoutSeconds: 10
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: dns-api-webhook-service
+      namespace: dns-api-system
+      path: /validate/route53.dns.appthrust.io/v1alpha1/route53identities
+      port: 443
+  failurePolicy: Fail
+  matchPolicy: Equivalent
+  name: chart-route53identities.validate.route53.dns.appthrust.io
   sideEffects: None
   timeoutSeconds: 10
 - admissionReviewVersions:

@@ -41,11 +41,22 @@ class Release(Installation):
         for kind in (ADMISSION, "APIService"):
             for each in self.kubectl.json("get", kind)["items"]:
                 if INJECTED in each["metadata"].get("annotations", {}):
-                    trusting = self._inject_ca(each)
-                    self.kubectl.ok("replace", "-f", "-", stdin=json.dumps(trusting))
+                    bundles = json.dumps(_only_bundles(self._inject_ca(each)))
+                    options = ("--server-side", "--force-conflicts", "--field-manager=cainjector")
+                    self.kubectl.ok("apply", *options, "-f", "-", stdin=bundles)
 
     def put(self, chart: Path) -> None:
         self.helm.ok("install", "dns-api", str(chart), "--timeout=25s", *(f"--set={each}" for each in SETTINGS))
+
+
+def _only_bundles(trusting: Manifest) -> Manifest:
+    """Return the fields that cert-manager applies, and so owns."""
+    head = {name: trusting[name] for name in ("apiVersion", "kind")}
+    head["metadata"] = {"name": trusting["metadata"]["name"]}
+    if trusting["kind"] != ADMISSION:
+        return head | {"spec": {"caBundle": trusting["spec"]["caBundle"]}}
+    bundles = {each["name"]: each["clientConfig"]["caBundle"] for each in trusting["webhooks"]}
+    return head | {"webhooks": [{"name": name, "clientConfig": {"caBundle": each}} for name, each in bundles.items()]}
 
 
 def for_any_server(chart: Path, target: Path) -> Path:

@@ -1,6 +1,7 @@
 """Upgrade, roll back and reinstall a Helm release while it serves zones (docs/guides/upgrade.md)."""
 
 import json
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -10,6 +11,7 @@ import dns.query
 import pytest
 
 from controllers.api.group import CONFIRM_CHANGE
+from tests.cluster.installation import ADMISSION
 from tests.cluster.product import ClusterProduct
 from tests.cluster.release import CHANGED_CRD, SETTINGS, Release
 from tests.dns_api.standalone.kubectl.command import Command
@@ -92,6 +94,31 @@ def test_zones_survive_upgrade_rollback_uninstall_and_reinstall(
     kubectl.ok("annotate", "zone/example.com", f"{CONFIRM_CHANGE}={uid}")
     for kind in ("recordset", "zone"):
         kubectl.ok("delete", kind, "--all", "--timeout=60s")
+
+
+def test_provider_comes_and_goes_while_cert_manager_owns_the_bundles(installed: tuple[ClusterProduct, Release]) -> None:
+    _, release = installed
+    for is_enabled in ("true", "false"):
+        setting = f"--set=providers.rfc2136.enabled={is_enabled}"
+        release.helm.ok("upgrade", "dns-api", str(release.chart), "--reuse-values", setting, "--timeout=25s")
+        release.enable_admission()
+        hooks = release.kubectl.json("get", ADMISSION, "dns-api")["webhooks"]
+        assert any("rfc2136" in each["name"] and "rules" in each for each in hooks) == (is_enabled == "true")
+
+
+def test_rollback_to_a_release_with_fewer_webhooks(installed: tuple[ClusterProduct, Release], tmp_path: Path) -> None:
+    """Follow the upgrade step of 0.4.0."""
+    _, release = installed
+    fewer = shutil.copytree(release.chart, tmp_path / "chart")
+    (fewer / "files" / "rfc2136" / "webhooks.yaml").write_text("[]", encoding="utf-8")
+    release.helm.ok("uninstall", "dns-api", "--timeout=25s")
+    release.put(fewer)
+    release.helm.ok("upgrade", "dns-api", str(release.chart), "--reuse-values", "--timeout=25s")
+    release.enable_admission()
+    release.helm.ok("rollback", "dns-api", "--server-side=false", "--timeout=25s")
+    assert not [
+        each for each in release.kubectl.json("get", ADMISSION, "dns-api")["webhooks"] if "rfc2136" in each["name"]
+    ]
 
 
 def upgrade(release: Release) -> None:

@@ -4,6 +4,7 @@ import itertools
 import json
 import re
 from collections.abc import Iterator
+from copy import deepcopy
 
 import pytest
 import yaml
@@ -120,7 +121,11 @@ def test_rendered_objects_are_valid_and_unique(settings: tuple[str, ...]) -> Non
 def test_disabled_provider_appears_only_in_manager_flags(name: str) -> None:
     others = [each for each in PROVIDERS if each != name]
     # The policy always covers HostedZones, so none can be planted before the provider is enabled.
-    manifests = [each for each in render(*only_providers(*others)) if each["kind"] != "ValidatingAdmissionPolicy"]
+    manifests = [
+        each for each in deepcopy(render(*only_providers(*others))) if each["kind"] != "ValidatingAdmissionPolicy"
+    ]
+    hooks = find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")["webhooks"]
+    hooks[:] = [each for each in hooks if "rules" in each]  # The others are never called.
     off = {f"--{name}-controller-enabled=false", f"--{name}-endpoint-conversion-enabled=false"}
     assert off <= set(container(manifests, "manager")["args"])
     mentions = {
@@ -149,7 +154,9 @@ def test_webhooks_cover_every_kind_of_enabled_providers(chosen: tuple[str, ...])
     own = [kind for each in REGISTRATIONS if each.name in chosen for kind in each.kinds]
     hooks = AdmissionHandlers(NullReader(), [*ENDPOINT_KINDS, *own]).hooks()
     configuration = find_object(render(*only_providers(*chosen)), "ValidatingWebhookConfiguration", "dns-api")
-    rendered = {each["clientConfig"]["service"]["path"]: each for each in configuration["webhooks"]}
+    in_use = [each for each in configuration["webhooks"] if "rules" in each]
+    rendered = {each["clientConfig"]["service"]["path"]: each for each in in_use}
+    assert len(rendered) == len(in_use)
     assert rendered.keys() == {hook.path for hook in hooks}
     assert {each["failurePolicy"] for each in rendered.values()} == {"Fail"}
 

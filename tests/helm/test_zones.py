@@ -14,7 +14,7 @@ from tests.helm.chart import find_object, names, parse_manifests, template_value
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import read_page
-from tools.chart import BIN, CHART, NAMESPACE
+from tools.chart import BIN, CHART, NAMESPACE, render
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
 
 DERIVED_DOMAINS = (
@@ -82,6 +82,16 @@ def test_quick_start_is_one_pod_whose_policy_covers_every_kind(tmp_path: Path, p
     (rule,) = policy["spec"]["matchConstraints"]["resourceRules"]
     assert rule["resources"] == ["*/*"]
     assert {each.stem.partition(".")[2] for each in (CHART / "crds").iterdir()} <= set(rule["apiGroups"])
+
+
+def test_no_value_removes_a_webhook(tmp_path: Path) -> None:
+    """An upgrade cannot remove an entry whose caBundle cert-manager has applied."""
+    configurations = [
+        find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")
+        for manifests in (parse_manifests(template(tmp_path, "route53", "")), render("providers.route53.enabled=false"))
+    ]
+    with_zones, without = ([each["name"] for each in found["webhooks"]] for found in configurations)
+    assert with_zones == without
 
 
 @pytest.mark.parametrize("guard", ["null", "{}", "{maxPercent: 20, minRecords: 0}"])

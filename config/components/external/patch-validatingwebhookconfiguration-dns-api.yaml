@@ -4,7 +4,7 @@
     expression: request.operation != 'CREATE' || request.name != 'external.dns.appthrust.io'
     name: external.dns.appthrust.io
 - op: add
-  path: /webhooks/15/matchConditions/-
+  path: /webhooks/17/matchConditions/-
   value:
     expression: request.operation != 'CREATE' || request.name != 'external.dns.appthrust.io-v1alpha1'
     name: external.dns.appthrust.io-v1alpha1

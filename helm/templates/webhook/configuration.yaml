@@ -22,8 +22,12 @@ metadata:
   annotations:
     cert-manager.io/inject-ca-from: {{ .Release.Namespace }}/{{ include "dns-api.fullname" $ }}-webhook
   {{- end }}
+{{- /*
+The names in this list depend on no value, and an entry that is not needed has no rules. cert-manager applies the caBundle
+of each entry on the server side. An upgrade that removed an entry would leave that field behind, and fail as invalid.
+*/}}
 webhooks:
-{{- range $place := prepend $enabled "core" }}
+{{- range $place := prepend (keys .Values.providers | sortAlpha) "core" }}
 {{- range $hook := $.Files.Get (printf "files/%s/webhooks.yaml" $place) | fromYamlArray }}
 {{- $_ := set $hook.clientConfig.service "namespace" $.Release.Namespace }}
 {{- $_ := set $hook.clientConfig.service "name" (printf "%s-webhook-service" (include "dns-api.fullname" $)) }}
@@ -32,6 +36,7 @@ webhooks:
 {{- $_ := set $hook.clientConfig "caBundle" $.Values.webhook.tls.caBundle }}
 {{- end }}
 {{- $resource := index (index $hook.rules 0).resources 0 }}
+{{- if not (has $place (append $enabled "core")) }}{{ $_ := unset $hook "rules" }}{{ end }}
 {{- with get $own $resource }}
 {{- $conditions := list (dict "name" "not-what-stays-the-same" "expression" "request.operation == 'CREATE' || object.spec != oldObject.spec") }}
 {{- range $name := . }}
@@ -43,13 +48,17 @@ webhooks:
 The objects of `zones` are installed before a manager is ready. A second entry validates them if it reaches one, and admits
 them otherwise. It applies only to users who could switch these webhooks off anyway.
 */}}
-{{- with get $declared $resource }}
-{{- $byInstaller := printf "request.namespace == '%s' && request.?name.orValue('') in %s && %s" $.Release.Namespace (toJson .) $mayDisableWebhooks }}
+{{- if regexMatch "^(zones|zoneclasses|.*identities)$" $resource }}
 {{- $lenient := deepCopy $hook }}
 {{- $_ := set $lenient "name" (print "chart-" $hook.name) }}
+{{- with get $declared $resource }}
+{{- $byInstaller := printf "request.namespace == '%s' && request.?name.orValue('') in %s && %s" $.Release.Namespace (toJson .) $mayDisableWebhooks }}
 {{- $_ := set $lenient "failurePolicy" "Ignore" }}
 {{- $_ := set $lenient "matchConditions" (list (dict "name" "by-installer" "expression" $byInstaller)) }}
 {{- $_ := set $hook "matchConditions" (list (dict "name" "not-by-installer" "expression" (printf "!(%s)" $byInstaller))) }}
+{{- else }}
+{{- $_ := unset $lenient "rules" }}
+{{- end }}
 {{ list $lenient | toYaml }}
 {{- end }}
 {{ list $hook | toYaml }}
