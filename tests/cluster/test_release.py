@@ -19,6 +19,8 @@ from tools.chart import NAMESPACE, ROOT, helm
 from tools.control_plane import ControlPlane
 
 KEPT: Final = ("zone/example.com", "recordset/apex-a.example.com", "zoneunit/example.com", "hostedzone/example.com")
+RFC2136: Final = "--set=providers.rfc2136.enabled="
+RFC2136_WEBHOOK: Final = "rfc2136identities.validate.rfc2136.dns.appthrust.io"
 
 
 @pytest.fixture(scope="module")
@@ -96,29 +98,47 @@ def test_zones_survive_upgrade_rollback_uninstall_and_reinstall(
         kubectl.ok("delete", kind, "--all", "--timeout=60s")
 
 
+def webhooks(release: Release) -> dict[str, bool]:
+    """Return whether each entry is in use."""
+    return {each["name"]: "rules" in each for each in release.kubectl.json("get", ADMISSION, "dns-api")["webhooks"]}
+
+
+def change(release: Release, *arguments: str) -> dict[str, bool]:
+    """Run Helm, and let cert-manager take the bundles."""
+    release.helm.ok(*arguments, "--timeout=25s")
+    release.enable_admission()
+    return webhooks(release)
+
+
 def test_provider_comes_and_goes_while_cert_manager_owns_the_bundles(installed: tuple[ClusterProduct, Release]) -> None:
     _, release = installed
-    for is_enabled in ("true", "false"):
-        setting = f"--set=providers.rfc2136.enabled={is_enabled}"
-        release.helm.ok("upgrade", "dns-api", str(release.chart), "--reuse-values", setting, "--timeout=25s")
-        release.enable_admission()
-        hooks = release.kubectl.json("get", ADMISSION, "dns-api")["webhooks"]
-        assert any("rfc2136" in each["name"] and "rules" in each for each in hooks) == (is_enabled == "true")
+    before = webhooks(release)
+    for back in ((*upgrading(release), RFC2136 + "false"), ("rollback", "dns-api")):
+        assert change(release, *upgrading(release), RFC2136 + "true")[RFC2136_WEBHOOK]
+        assert change(release, *back) == before
+    assert not before[RFC2136_WEBHOOK]
 
 
 def test_rollback_to_a_release_with_fewer_webhooks(installed: tuple[ClusterProduct, Release], tmp_path: Path) -> None:
-    """Follow the upgrade step of 0.4.0."""
     _, release = installed
     fewer = shutil.copytree(release.chart, tmp_path / "chart")
     (fewer / "files" / "rfc2136" / "webhooks.yaml").write_text("[]", encoding="utf-8")
     release.helm.ok("uninstall", "dns-api", "--timeout=25s")
     release.put(fewer)
-    release.helm.ok("upgrade", "dns-api", str(release.chart), "--reuse-values", "--timeout=25s")
     release.enable_admission()
-    release.helm.ok("rollback", "dns-api", "--server-side=false", "--timeout=25s")
-    assert not [
-        each for each in release.kubectl.json("get", ADMISSION, "dns-api")["webhooks"] if "rfc2136" in each["name"]
-    ]
+    before = webhooks(release)
+    assert change(release, *upgrading(release)) == before
+    assert change(release, "rollback", "dns-api") == before
+
+    # Only a rollback that must remove an entry needs the steps in docs/guides/upgrade.md.
+    assert change(release, *upgrading(release), RFC2136 + "true")[RFC2136_WEBHOOK]
+    assert "sideEffects: Required value" in release.helm.fails("rollback", "dns-api", "1", "--timeout=25s")
+    assert not change(release, *upgrading(release), RFC2136 + "false")[RFC2136_WEBHOOK]
+    assert change(release, "rollback", "dns-api", "1", "--server-side=false") == before
+
+
+def upgrading(release: Release) -> tuple[str, ...]:
+    return "upgrade", "dns-api", str(release.chart), "--reuse-values"
 
 
 def upgrade(release: Release) -> None:

@@ -10,7 +10,7 @@ from controllers.api.provider import Provider, parse_provider
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
 from tests.dns_api.standalone.kubectl.command import Command, Result
-from tests.helm.chart import find_object, names, parse_manifests, template_values
+from tests.helm.chart import PROVIDERS, find_object, names, only_providers, parse_manifests, template_values
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import read_page
@@ -86,12 +86,13 @@ def test_quick_start_is_one_pod_whose_policy_covers_every_kind(tmp_path: Path, p
 
 def test_no_value_removes_a_webhook(tmp_path: Path) -> None:
     """An upgrade cannot remove an entry whose caBundle cert-manager has applied."""
-    configurations = [
-        find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")
-        for manifests in (parse_manifests(template(tmp_path, "route53", "")), render("providers.route53.enabled=false"))
+    releases = [
+        *(parse_manifests(template(tmp_path, preset, "")) for preset in ("route53", "cloudflare", "hosted")),
+        *(render(*only_providers(name)) for name in PROVIDERS),
+        render(*only_providers(*PROVIDERS)),
     ]
-    with_zones, without = ([each["name"] for each in found["webhooks"]] for found in configurations)
-    assert with_zones == without
+    configurations = [find_object(each, "ValidatingWebhookConfiguration", "dns-api") for each in releases]
+    assert len({tuple(each["name"] for each in found["webhooks"]) for found in configurations}) == 1
 
 
 @pytest.mark.parametrize("guard", ["null", "{}", "{maxPercent: 20, minRecords: 0}"])

@@ -23,10 +23,11 @@ metadata:
     cert-manager.io/inject-ca-from: {{ .Release.Namespace }}/{{ include "dns-api.fullname" $ }}-webhook
   {{- end }}
 {{- /*
-The names in this list depend on no value, and an entry that is not needed has no rules. cert-manager applies the caBundle
-of each entry on the server side. An upgrade that removed an entry would leave that field behind, and fail as invalid.
+cert-manager applies the caBundle of each entry on the server side. An upgrade or rollback that removed an entry would
+leave that field behind, and fail as invalid. So a new installation has every entry, and those that are not needed have no
+rules. An upgrade keeps the entries that it finds and adds only those that it needs, so that it can be rolled back.
 */}}
-webhooks:
+{{- $hooks := list }}
 {{- range $place := prepend (keys .Values.providers | sortAlpha) "core" }}
 {{- range $hook := $.Files.Get (printf "files/%s/webhooks.yaml" $place) | fromYamlArray }}
 {{- $_ := set $hook.clientConfig.service "namespace" $.Release.Namespace }}
@@ -59,8 +60,17 @@ them otherwise. It applies only to users who could switch these webhooks off any
 {{- else }}
 {{- $_ := unset $lenient "rules" }}
 {{- end }}
-{{ list $lenient | toYaml }}
+{{- $hooks = append $hooks $lenient }}
 {{- end }}
+{{- $hooks = append $hooks $hook }}
+{{- end }}
+{{- end }}
+{{- $installed := lookup "admissionregistration.k8s.io/v1" "ValidatingWebhookConfiguration" "" (include "dns-api.fullname" $) }}
+{{- $kept := list }}
+{{- range $installed.webhooks | default $hooks }}{{ $kept = append $kept .name }}{{ end }}
+webhooks:
+{{- range $hook := $hooks }}
+{{- if or $hook.rules (has $hook.name $kept) }}
 {{ list $hook | toYaml }}
 {{- end }}
 {{- end }}

@@ -102,7 +102,8 @@ async def check_webhook(client: Client, namespace: str) -> AsyncIterator[Finding
 def check_webhook_configuration(configuration: ReadOnlyManifest, now: datetime) -> Iterator[Finding]:
     """Check that the CA bundles are valid and that every core webhook is registered."""
     labels = ("webhook", CONFIGURATION_NAME)
-    hooks = configuration.get("webhooks") or ()
+    # The chart keeps the entries of providers that are off, without rules.
+    hooks = [each for each in configuration.get("webhooks") or () if each.get("rules")]
     bundles = {str((each.get("clientConfig") or {}).get("caBundle") or "") for each in hooks}
     findings = [finding for each in sorted(bundles) for finding in check_ca_bundle(*labels, each, now)]
     paths = {str(((each.get("clientConfig") or {}).get("service") or {}).get("path")) for each in hooks}

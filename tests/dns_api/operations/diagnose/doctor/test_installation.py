@@ -95,7 +95,7 @@ async def test_healthy_webhook_passes_all_checks(
     found = await run_checks(client)
     assert {result for result, _ in found.values()} == {Status.OK}
     assert {subject: message for subject, (_, message) in found.items()} == {
-        "dns-api": f"{len(configuration()['webhooks'])} webhooks with a valid CA bundle",
+        "dns-api": f"{sum('rules' in each for each in configuration()['webhooks'])} webhooks with a valid CA bundle",
         f"{NAMESPACE}/dns-api-webhook-service": "2 managers ready",
         f"{NAMESPACE}/dns-api-webhook-tls": f"the serving certificate is valid until {end:%Y-%m-%d}",
         "apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io": "available",
