@@ -14,7 +14,6 @@ from urllib.parse import unquote, urlsplit
 from lib.base.paths import exists, is_file
 
 EXTRA_BY_MODULE: Final = {
-    "boto3": "route53",
     "botocore": "route53",
     "cel_expr_python": "manager",
     "cloudflare": "cloudflare",

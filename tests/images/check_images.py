@@ -94,7 +94,7 @@ def test_image_matches_the_chart(image: Image, target: str) -> None:
 @pytest.mark.parametrize("target", ["server", "manager"])
 def test_image_contains_only_what_it_needs(image: Image, target: str) -> None:
     packages = {path.name for path in (image.root / "opt/dns-api/lib/python3.14/site-packages").iterdir()}
-    extras = {"boto3", "cloudflare", "cel_expr_python", "re2", "jsonschema"}
+    extras = {"botocore", "cloudflare", "cel_expr_python", "re2", "jsonschema"}
     assert packages & extras == (extras if target == "manager" else set())
     assert not [path for path in ("usr/bin/gcc", "usr/bin/cargo", "opt/uv", "source") if (image.root / path).exists()]
 

@@ -118,5 +118,5 @@ def test_wheel_has_the_extension() -> None:
 def test_sbom_lists_what_ships_and_no_development_tools() -> None:
     sbom = json.loads((ASSETS / f"dns-api-{VERSION}.cdx.json").read_text())
     packages = {each["purl"].partition("@")[0] for each in sbom["components"]}
-    assert {"pkg:pypi/dnspython", "pkg:pypi/boto3", "pkg:cargo/pyo3"} <= packages
+    assert {"pkg:pypi/dnspython", "pkg:pypi/botocore", "pkg:cargo/pyo3"} <= packages
     assert packages.isdisjoint({"pkg:pypi/pytest", "pkg:pypi/uv", "pkg:pypi/cyclonedx-bom"})

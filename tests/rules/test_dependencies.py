@@ -26,7 +26,6 @@ OURS = {*PACKAGES, "tests", "bench", "tools"}
 PART_OF = {
     "pydantic-core": "pydantic",
     "markupsafe": "jinja2",
-    "botocore": "boto3",
     "httpx": "cloudflare",
 }
 

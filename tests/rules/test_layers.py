@@ -15,7 +15,6 @@ ALLOWED_IMPORTERS = {
     # Provider rules and CRD validation rules share one CEL adapter.
     "cel_expr_python": ("controllers.core.celruntime",),
     "re2": ("controllers.api.pattern", "dns_api.standalone.schema"),
-    "boto3": ("controllers.providers.route53",),
     "botocore": ("controllers.providers.route53",),
     "cloudflare": ("controllers.providers.cloudflare",),
 }

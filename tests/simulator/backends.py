@@ -42,7 +42,7 @@ REAL_PENDING_S: Final = (10.0, 120.0)
 
 
 class Route53Backend(Route53Driver):
-    """boto3 blocks, so this fake is the only one on a real socket. The world stands still during each request.
+    """botocore blocks, so this fake is the only one on a real socket. The world stands still during each request.
 
     Attributes:
         before_write: Called once, before the next change of records is applied.

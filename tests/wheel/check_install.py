@@ -49,7 +49,7 @@ def install(folder: Path) -> Path:
     options = ["--python", sys.executable, "--constraints", str(ROOT / "constraints.txt")]
     subprocess.run([uv, "tool", "install", *options, f"{wheel}[manager]"], env=os.environ | directories, check=True)
     (packages,) = folder.glob("tools/dns-api/lib/*/site-packages")
-    assert {path.name for path in packages.iterdir()} & {"dns_api", "boto3", "cloudflare"} == {"dns_api"}
+    assert {path.name for path in packages.iterdir()} & {"dns_api", "botocore", "cloudflare"} == {"dns_api"}
     (packages / "lib").mkdir()
     (packages / "lib/__init__.py").write_text("raise SystemExit('imported the wrong lib')")
     return folder / "bin/dns-api"

@@ -281,7 +281,7 @@ _SIGN_IN_FAILURES: Final = (
     (LoginError, "The session of `aws login` is missing or has expired. Run `aws login` again."),
     ((SSOError, TokenRetrievalError), "The AWS SSO session is missing or has expired. Run `aws sso login`."),
     (RefreshWithMFAUnsupportedError, "The AWS session has expired, and its renewal needs an MFA code. Start again."),
-    (MissingDependencyException, "The AWS SDK lacks a package for these credentials. Install boto3[crt]."),
+    (MissingDependencyException, "The AWS SDK lacks a package for these credentials. Install botocore[crt]."),
     (CredentialRetrievalError, "The AWS credential process or endpoint failed. Check the one that is configured."),
 )
 """The SDK's errors about a source of credentials, and our own words for each. The first match applies."""

@@ -131,5 +131,5 @@ ROUTE53: Final = ProviderRegistration(
             "Seconds before the first retry after a transient failure.",
         ),
     ),
-    libraries=("boto3",),
+    libraries=("botocore",),
 )

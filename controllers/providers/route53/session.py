@@ -8,16 +8,16 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, cast
 
-import boto3
-import botocore.session
 import structlog
+from botocore.client import BaseClient
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError, UnknownRegionError
 from botocore.loaders import create_loader
 from botocore.parsers import ResponseParserError
 from botocore.regions import EndpointResolver
+from botocore.session import Session
 
 from controllers.providers.route53.errors import (
     AssumeRoleError,
@@ -69,7 +69,7 @@ class CredentialChain:
 class _CachedSession:
     """A session with all roles assumed. `expires` is None if the SDK refreshes the credentials."""
 
-    session: boto3.Session
+    session: Session
     expires: datetime | None
     route53: Route53Client | None = None
 
@@ -89,7 +89,7 @@ class SessionCache:
         with self._lock_for(chain.identity):
             entry = self._get_session(chain)
             if entry.route53 is None:
-                entry.route53 = entry.session.client("route53", endpoint_url=self._endpoint_url, config=SDK_CONFIG)
+                entry.route53 = cast("Route53Client", self._client(entry.session, "route53"))
                 entry.route53.meta.events.register(BEFORE_PARSE_CHANGE_EVENT, parse_invalid_change_batch)
             return entry.route53
 
@@ -136,25 +136,22 @@ class SessionCache:
             expires = min(expires, role_expires) if expires is not None else role_expires
         return _CachedSession(session, expires)
 
-    def _assume_role(
-        self, session: boto3.Session, region: str, role: Role, name: str
-    ) -> tuple[boto3.Session, datetime]:
+    def _assume_role(self, session: Session, region: str, role: Role, name: str) -> tuple[Session, datetime]:
         sts = self._sts(session)
         if role.external_id is not None:
             response = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name, ExternalId=role.external_id)
         else:
             response = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name)
         credentials = response["Credentials"]
-        assumed = _new_session(
-            aws_access_key_id=credentials["AccessKeyId"],
-            aws_secret_access_key=credentials["SecretAccessKey"],
-            aws_session_token=credentials["SessionToken"],
-            region_name=region,
-        )
+        assumed = _new_session(region)
+        assumed.set_credentials(credentials["AccessKeyId"], credentials["SecretAccessKey"], credentials["SessionToken"])
         return assumed, credentials["Expiration"].astimezone(UTC)
 
-    def _sts(self, session: boto3.Session) -> STSClient:
-        return session.client("sts", endpoint_url=self._endpoint_url, config=SDK_CONFIG)
+    def _sts(self, session: Session) -> STSClient:
+        return cast("STSClient", self._client(session, "sts"))
+
+    def _client(self, session: Session, service: str) -> BaseClient:
+        return session.create_client(service, endpoint_url=self._endpoint_url, config=SDK_CONFIG)
 
     def _is_expiring(self, entry: _CachedSession) -> bool:
         return entry.expires is not None and entry.expires - RENEW_BEFORE <= self._now()
@@ -179,7 +176,7 @@ def find_configured_region() -> str | None:
     """Return the region that the AWS CLI would use, from the environment or else from the profile."""
     # botocore does not read AWS_REGION itself. If the profile is broken, creating a session reports that.
     with suppress(BotoCoreError):
-        return os.environ.get("AWS_REGION") or botocore.session.get_session().get_config_variable("region")
+        return os.environ.get("AWS_REGION") or Session().get_config_variable("region")
     return None
 
 
@@ -206,18 +203,18 @@ def translate_errors() -> Iterator[None]:
         raise Route53Error(UNKNOWN_SDK_ERROR) from None
 
 
-def _new_session(**options: Any) -> boto3.Session:
+def _new_session(region: str) -> Session:
     """Return a session that shares the parsed service models, several megabytes of JSON, with all other sessions."""
-    core = botocore.session.get_session()
-    session = boto3.Session(botocore_session=core, **options)
-    core.register_component("data_loader", _LOADER)  # last, because boto3 appends to the loader's search path
+    session = Session()
+    session.set_config_variable("region", region)
+    session.register_component("data_loader", _LOADER)
     return session
 
 
-def _base_session(region: str) -> boto3.Session:
+def _base_session(region: str) -> Session:
     """Create a session from the default credential chain, or raise CredentialUnavailableError."""
     try:
-        session = _new_session(region_name=region)
+        session = _new_session(region)
         credentials = session.get_credentials()
         if credentials is not None:
             credentials.get_frozen_credentials()
