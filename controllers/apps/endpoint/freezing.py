@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from controllers.api.endpoint import CONVERTED_TYPES, HostnameSpec, TargetType
+from controllers.api.endpoint import CONVERTED_TYPES, EndpointTarget, HostnameSpec, TargetType
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, SELECTED_BY_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.source_history import find_settings, is_removal_confirmed, selected_by
@@ -178,15 +178,30 @@ def _would_keep(before: Placement, now: Placement, existing: RecordSet) -> bool:
         return any(each.type is existing.spec.type for each in before.spec.records)
     has_other_family = now.spec is not None and bool(now.spec.targets)
     if has_other_family:
-        return existing.spec.type in _address_types(before.spec)
+        return existing.spec.type in _address_types(before.spec, _find_replaced_targets(before, now))
     # The current settings publish no targets at all, so deleting this RecordSet would stop the hostname from resolving.
     # Any target under the earlier settings counts, even if the source has since changed from an address to a hostname.
     return bool(before.spec.targets)
 
 
-def _address_types(spec: HostnameSpec) -> set[RecordType]:
+def _find_replaced_targets(before: Placement, now: Placement) -> set[EndpointTarget]:
+    """Return the earlier targets that only sources had to which a setting now gives other targets.
+
+    Suppose that `overrideAddresses` gives one IPv4 address to a source that has both families. If the AAAA records were
+    frozen, IPv6 clients would go on reaching the address that the setting replaces.
+    """
+    replaced: set[EndpointTarget] = set()
+    others: set[EndpointTarget] = set()
+    for key, earlier in before.verdicts.items():
+        current = now.verdicts.get(key)
+        is_replaced_now = current is not None and current.targets and current.replacement != earlier.replacement
+        (replaced if is_replaced_now else others).update(earlier.targets)
+    return replaced - others
+
+
+def _address_types(spec: HostnameSpec, ignored: set[EndpointTarget]) -> set[RecordType]:
     types: set[RecordType] = set()
-    for target in spec.targets or ():
+    for target in set(spec.targets or ()) - ignored:
         if target.type is TargetType.HOSTNAME:
             types.update(spec.options.alias_types)
         else:

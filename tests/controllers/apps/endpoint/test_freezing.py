@@ -172,6 +172,49 @@ def test_edit_that_changes_the_type_replaces_the_records() -> None:
     assert zone.fate("cname") == DELETED
 
 
+def overriding(*targets: str) -> Object:
+    return {"defaults": {"targets": list(targets), "overrideAddresses": True}}
+
+
+@pytest.mark.parametrize(
+    ("before", "now", "targets"),
+    [
+        ({}, overriding(V4), (V4, V6)),
+        ({}, overriding(V4), (V6,)),
+        (overriding(V6), {}, (V4,)),
+        (overriding(V4, V6), overriding(V4), (V4,)),
+        ({"defaults": {"targets": [V6]}}, {"defaults": {"targets": [V4]}}, ()),
+    ],
+)
+def test_edit_that_replaces_the_targets_leaves_no_old_address(before: Object, now: Object, targets: tuple[str]) -> None:
+    zone = Edited(before, now)
+    zone.generated("aaaa", AAAA)
+    zone.source("nginx", *targets)
+    assert zone.fate("aaaa") == DELETED
+
+
+def test_ignoring_a_target_annotation_leaves_no_old_address() -> None:
+    zone = Edited({}, {"ignoreTargetAnnotations": True})
+    zone.generated("aaaa", AAAA)
+    zone.source("nginx", V6, origins=[{"kind": "Ingress", "discovered": [{"type": "IPAddress", "value": V4}]}])
+    assert zone.fate("aaaa") == DELETED
+
+
+def test_excluded_family_of_unchanged_default_targets_is_frozen() -> None:
+    defaults = overriding(V4, V6)["defaults"]
+    zone = Edited({"defaults": defaults}, {"defaults": defaults | {"addressFamilies": ["IPv4"]}})
+    zone.generated("aaaa", AAAA)
+    assert zone.fate("aaaa") == FROZEN
+
+
+def test_type_of_a_source_that_is_left_out_is_frozen_beside_replaced_targets() -> None:
+    zone = Edited({}, classes("nginx") | overriding("10.0.0.9"))
+    zone.generated("aaaa", AAAA)
+    origins = [{"kind": "Ingress", "ingressClass": "other", "inferred": True}]
+    zone.endpoint("two", V4, {"origins": origins, "targets": [{"type": "IPAddress", "value": V6}]})
+    assert zone.fate("aaaa") == FROZEN
+
+
 @pytest.mark.parametrize(("records", "fate"), [([{"type": "TXT", "rdata": ["token"]}], FROZEN), ([], DELETED)])
 def test_other_types_are_frozen_while_the_source_has_them(records: list[Object], fate: str) -> None:
     zone = Edited(classes("nginx"), classes("ngnix"))
