@@ -99,6 +99,13 @@ def test_image_contains_only_what_it_needs(image: Image, target: str) -> None:
     assert not [path for path in ("usr/bin/gcc", "usr/bin/cargo", "opt/uv", "source") if (image.root / path).exists()]
 
 
+@pytest.mark.parametrize("target", ["server", "manager"])
+def test_start_compiles_no_module(image: Image, target: str) -> None:
+    command = image.command("PYTHONVERBOSE=1", "dns-api", target, "--help")
+    log = subprocess.run(command, capture_output=True, text=True, check=True).stderr
+    assert set(re.findall(r"^# code object from .*\.(pyc?)'?$", log, re.MULTILINE)) == {"pyc"}
+
+
 @pytest.mark.parametrize("target", ["server"])
 def test_server_answers_with_the_native_data_plane(image: Image) -> None:
     shutil.copy(ZONES / "ent.test.zone", image.volume)
