@@ -49,7 +49,7 @@ FROM server-packages AS manager-packages
 RUN uv pip install --requirement pyproject.toml --extra manager --extra route53 --extra cloudflare
 
 FROM ${BASE_IMAGE} AS runtime
-# The base image has no bytecode for the standard library. Compiling it at every start would cost time and memory.
+# The base image has no bytecode for the standard library. Without this step, every start would compile it.
 RUN python -m compileall -q --invalidation-mode unchecked-hash -x '/(site-packages|test|idlelib)/' \
     "$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 # HOME is set because the user has no entry in /etc/passwd.
