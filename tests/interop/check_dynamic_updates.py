@@ -87,8 +87,17 @@ def test_certbot_gets_a_wildcard_certificate(product: Product, acme_url: str, tm
     assert re.search("update applied.*key=certbot.default", product.log.read_text())
 
 
+@pytest.fixture
+def wildcard(product: Product) -> Iterator[None]:
+    cli = Cli({"KUBECONFIG": str(product.kubeconfig)})
+    cli.ok("record", "add", "*.apps.example.com", "A", "203.0.113.10")
+    yield
+    # octoDNS would try to delete it, and no key may delete a hand-written record.
+    cli.ok("record", "delete", "*.apps.example.com", "A", "--yes")
+
+
+@pytest.mark.usefixtures("wildcard")
 def test_certbot_takes_no_name_from_a_wildcard(product: Product, acme_url: str, tmp_path: Path) -> None:
-    Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("record", "add", "*.apps.example.com", "A", "203.0.113.10")
     (tmp_path / "key.ini").write_text(new_key(product, "shop", "--acme", "--format=certbot"))
     options = (
         "--dns-rfc2136 --dns-rfc2136-credentials=key.ini --dns-rfc2136-propagation-seconds=1 -n --agree-tos "
