@@ -175,7 +175,7 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
         alice.locator("#values").fill("192.0.2.77")
         alice.get_by_role("button", name="Save", exact=True).click()
         expect(alice.get_by_role("status")).to_contain_text("Saved sso")
-        alice.get_by_role("link", name="History").click()
+        alice.get_by_role("navigation", name="Zone").get_by_role("link", name="History").click()
         expect(alice.get_by_role("cell", name="alice@example.com")).to_be_visible()
         alice.screenshot(path=tmp_path / "history.png")
 
