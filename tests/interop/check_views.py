@@ -170,6 +170,7 @@ def test_public_zone_equals_that_of_external_dns(tmp_path: Path, sent: list[str]
         "domainName": DOMAIN,
         "zoneClassRef": {"name": hosted["metadata"]["name"]},
         "provider": hosted["spec"]["provider"],
+        "reachableFrom": "PrivateNetwork",
     }
     steps = [public, manifest("Zone", "internal", spec | {"sources": sources}), *INGRESS_MANIFESTS]
 
