@@ -101,6 +101,29 @@ def test_misspelt_class_is_reported_everywhere_and_undone_without_a_write_to_dns
     wait_for_records(site, "www", f"A {NEW}")
 
 
+def test_new_targets_take_the_other_family_away_unless_a_filter_has_frozen_it(site: Site) -> None:
+    own, other = "2001:db8::7", "2001:db8::8"
+    expose(site, "www", own)
+    wait_for_records(site, "www", f"AAAA {own}")
+
+    def override(*targets: str, families: list[str] | None = None) -> None:
+        edit(site, {"defaults": {"targets": list(targets), "overrideAddresses": True, "addressFamilies": families}})
+
+    override(OLD)
+    assert (records_at(site, "www"), blocked(site)) == ({f"A {OLD}"}, None)
+    edit(site, {"defaults": None})
+    assert (records_at(site, "www"), blocked(site)) == ({f"AAAA {own}"}, None)
+
+    override(OLD, other, families=["IPv4"])
+    assert records_at(site, "www") == {f"A {OLD}", f"AAAA {own}"}
+    override(OLD)
+    restart_manager(site)
+    assert records_at(site, "www") == {f"A {OLD}", f"AAAA {own}"}
+    (fix,) = {each["fix"] for each in publications(site.cluster) if each["state"] == "Frozen"}
+    follow_advice(site.cluster.cli, fix, "zone confirm")
+    assert (records_at(site, "www"), blocked(site)) == ({f"A {OLD}"}, None)
+
+
 def test_frozen_names_and_a_failure_of_the_provider_are_both_reported(site: Site) -> None:
     cluster = site.cluster
     with faults.failing_reconciles(cluster, "route53-zone-unit"):

@@ -19,12 +19,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from controllers.api.endpoint import CONVERTED_TYPES, EndpointTarget, HostnameSpec, TargetType
+from controllers.api.endpoint import CONVERTED_TYPES, HostnameSpec, TargetType
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, SELECTED_BY_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.source_history import find_settings, is_removal_confirmed, selected_by
 from controllers.api.zone import Zone, is_usable
-from controllers.api.zone_sources import SourceSettings, ZoneSources
+from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, SourceSettings, ZoneSources
+from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import Plans, is_replaced, is_unwanted
 from controllers.apps.endpoint.selection import PUBLISHED, Placement, Placer, deciding_zones
@@ -96,21 +97,32 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
     if not inputs.is_published(existing) or inputs.context.is_refused(existing):
         return None
 
-    before = _place_with(earlier, zone, inputs.placer) if earlier is not None else None
-    if earlier is not None and before is not None and classless is not None:
-        if not _would_keep(before, inputs.placement(zone), existing):
-            before = _place_with(earlier, zone, classless)
+    endpoints = _find_publishing(existing, zone, earlier, inputs.placer, inputs.placement(zone))
+    if classless is not None:
+        if not endpoints:
+            endpoints = _find_publishing(existing, zone, earlier, classless, inputs.placement(zone))
         elif has_same_zones:
             return None  # The Zone still selects the route with its class, so the class is not the cause.
-    if before is None or before.blocked_by is not None:
-        # The earlier settings are no longer stored, or cannot be evaluated, so it is unknown whether the source has
-        # changed too. Freeze the RecordSet for all sources, and leave the decision to the Zone's owner.
+    if endpoints is None:
+        # It is unknown whether the source has changed too. Freeze the RecordSet for all sources, and leave the decision
+        # to the Zone's owner.
         endpoints = frozenset(each.key for each in inputs.sources)
-    elif _would_keep(before, inputs.placement(zone), existing):
-        endpoints = frozenset(key for key, each in before.verdicts.items() if each.reason in PUBLISHED)
-    else:
+    return FrozenRecordSet(existing, inputs.hostname, zone, current, endpoints) if endpoints else None
+
+
+def _find_publishing(
+    existing: RecordSet, zone: Zone, earlier: SourceSettings | None, placer: Placer, now: Placement
+) -> frozenset[ObjectKey] | None:
+    """Return the EndpointRecordSets that a Zone would publish with its earlier settings, if those keep a RecordSet.
+
+    The result is empty if the RecordSet would go anyway, and None if the earlier settings are no longer stored or
+    cannot be evaluated.
+    """
+    if earlier is None or (before := _place_with(earlier, zone, placer)).blocked_by is not None:
         return None
-    return FrozenRecordSet(existing, inputs.hostname, zone, current, endpoints)
+    if not _would_keep(before, now, existing) or _is_family_replaced(existing, zone, earlier, placer, now):
+        return frozenset()
+    return frozenset(key for key, each in before.verdicts.items() if each.reason in PUBLISHED)
 
 
 def _is_removed(
@@ -176,32 +188,48 @@ def _would_keep(before: Placement, now: Placement, existing: RecordSet) -> bool:
         return False
     if existing.spec.type not in CONVERTED_TYPES:
         return any(each.type is existing.spec.type for each in before.spec.records)
-    has_other_family = now.spec is not None and bool(now.spec.targets)
-    if has_other_family:
-        return existing.spec.type in _address_types(before.spec, _find_replaced_targets(before, now))
+    if _has_targets(now):
+        return existing.spec.type in _address_types(before.spec)
     # The current settings publish no targets at all, so deleting this RecordSet would stop the hostname from resolving.
     # Any target under the earlier settings counts, even if the source has since changed from an address to a hostname.
-    return bool(before.spec.targets)
+    return _has_targets(before)
 
 
-def _find_replaced_targets(before: Placement, now: Placement) -> set[EndpointTarget]:
-    """Return the earlier targets that only sources had to which a setting now gives other targets.
+def _is_family_replaced(
+    existing: RecordSet, zone: Zone, earlier: SourceSettings, placer: Placer, now: Placement
+) -> bool:
+    """Return whether an edit has given the hostname new targets, and these lack the address family of a RecordSet.
 
     Suppose that `overrideAddresses` gives one IPv4 address to a source that has both families. If the AAAA records were
-    frozen, IPv6 clients would go on reaching the address that the setting replaces.
+    frozen, IPv6 clients would go on reaching the address that the setting replaces. The same edit may also change a
+    filter, which must freeze what it leaves out. So the new targets are evaluated with the earlier filters.
     """
-    replaced: set[EndpointTarget] = set()
-    others: set[EndpointTarget] = set()
-    for key, earlier in before.verdicts.items():
-        current = now.verdicts.get(key)
-        is_replaced_now = current is not None and current.targets and current.replacement != earlier.replacement
-        (replaced if is_replaced_now else others).update(earlier.targets)
-    return replaced - others
+    if existing.spec.type not in CONVERTED_TYPES or not _has_targets(now):
+        return False
+    if FROZEN_BY_ANNOTATION in existing.meta.annotations:
+        return False  # The Zone has told its owner that these records stay until a confirmation.
+    spec = _place_with(_with_targets_of(zone, earlier), zone, placer).spec
+    return spec is not None and bool(spec.targets) and existing.spec.type not in _address_types(spec)
 
 
-def _address_types(spec: HostnameSpec, ignored: set[EndpointTarget]) -> set[RecordType]:
+def _with_targets_of(zone: Zone, earlier: SourceSettings) -> SourceSettings:
+    """Return the earlier settings with the Zone's current values in the fields that replace a source's targets."""
+    sources, current = earlier.sources or ALL_SOURCES, defaults_of(zone)
+    targets = {"targets": current.targets, "override_addresses": current.override_addresses}
+    update = {
+        "defaults": (sources.defaults or NO_DEFAULTS).model_copy(update=targets),
+        "ignore_target_annotations": (zone.spec.sources or ALL_SOURCES).ignore_target_annotations,
+    }
+    return SourceSettings(sources=sources.model_copy(update=update), selected_elsewhere=earlier.selected_elsewhere)
+
+
+def _has_targets(placement: Placement) -> bool:
+    return placement.spec is not None and bool(placement.spec.targets)
+
+
+def _address_types(spec: HostnameSpec) -> set[RecordType]:
     types: set[RecordType] = set()
-    for target in set(spec.targets or ()) - ignored:
+    for target in spec.targets or ():
         if target.type is TargetType.HOSTNAME:
             types.update(spec.options.alias_types)
         else:

@@ -200,18 +200,70 @@ def test_ignoring_a_target_annotation_leaves_no_old_address() -> None:
     assert zone.fate("aaaa") == DELETED
 
 
-def test_excluded_family_of_unchanged_default_targets_is_frozen() -> None:
-    defaults = overriding(V4, V6)["defaults"]
-    zone = Edited({"defaults": defaults}, {"defaults": defaults | {"addressFamilies": ["IPv4"]}})
+def test_ignoring_a_target_annotation_leaves_no_address_of_the_source_that_it_had_preferred() -> None:
+    zone = Edited({}, {"ignoreTargetAnnotations": True})
     zone.generated("aaaa", AAAA)
+    zone.source("nginx", V6, origins=[{"kind": "Ingress", "discovered": [{"type": "IPAddress", "value": V6}]}])
+    zone.endpoint("two", V4, {"origins": [{"kind": "DNSEndpoint"}]})
+    assert zone.fate("aaaa") == DELETED
+
+
+def test_targets_that_replace_an_alias_leave_none_of_the_other_family() -> None:
+    zone = Edited({}, overriding(V4))
+    zone.generated("aaaa", AAAA)
+    zone.source("nginx", "lb.example.net", options={"alias": True})
+    assert zone.fate("aaaa") == DELETED
+
+
+@pytest.mark.parametrize("targets", [(V4, V6), ("10.0.0.8", V6), (V4, "2001:db8::8")])
+@pytest.mark.parametrize("before", [{}, overriding(V4, V6), overriding("lb.example.net")])
+@pytest.mark.parametrize(("networks", "families"), [(["2001:db8::/32"], None), (None, ["IPv4"])])
+def test_family_that_the_new_targets_have_is_frozen_if_the_same_edit_excludes_it(
+    before: Object, targets: tuple[str, ...], networks: list[str] | None, families: list[str] | None
+) -> None:
+    defaults = overriding(*targets)["defaults"] | {"addressFamilies": families}
+    zone = Edited(before, {"defaults": defaults, "excludeNetworks": networks})
+    zone.generated("aaaa", AAAA)
+    zone.source("nginx", V4, V6)
     assert zone.fate("aaaa") == FROZEN
 
 
-def test_type_of_a_source_that_is_left_out_is_frozen_beside_replaced_targets() -> None:
-    zone = Edited({}, classes("nginx") | overriding("10.0.0.9"))
+def test_family_of_a_source_that_is_left_out_is_frozen_unless_the_new_targets_replace_it_too() -> None:
+    for origin, fate in (({"kind": "DNSEndpoint"}, FROZEN), ({"kind": "Service", "inferred": True}, DELETED)):
+        zone = Edited({}, classes("nginx") | overriding("10.0.0.9"))
+        zone.generated("aaaa", AAAA)
+        zone.endpoint("two", V4, {"origins": [origin], "targets": [{"type": "IPAddress", "value": V6}]})
+        assert zone.fate("aaaa") == fate
+
+
+def test_family_of_a_gateway_that_is_left_out_is_frozen_beside_replaced_targets() -> None:
+    zone = Edited({}, {"select": [{"gateways": [{"name": "old"}]}], "ignoreTargetAnnotations": True})
     zone.generated("aaaa", AAAA)
-    origins = [{"kind": "Ingress", "ingressClass": "other", "inferred": True}]
-    zone.endpoint("two", V4, {"origins": origins, "targets": [{"type": "IPAddress", "value": V6}]})
+    origins = [
+        {"kind": "HTTPRoute", "gateway": f"{NAMESPACE}/{name}", "targets": [annotated], "discovered": [own]}
+        for name, annotated, own in (
+            ("old", V4, {"type": "IPAddress", "value": "10.0.0.8"}),
+            ("new", V6, {"type": "IPAddress", "value": V6}),
+        )
+    ]
+    zone.source("nginx", V4, V6, origins=origins)
+    assert zone.fate("aaaa") == FROZEN
+
+
+def test_family_is_frozen_if_the_new_targets_would_leave_the_earlier_sources_none() -> None:
+    zone = Edited(classes("nginx") | {"defaults": {"targets": [V6]}}, classes("alb"))
+    zone.generated("aaaa", AAAA)
+    zone.source("nginx")
+    zone.endpoint("two", V4, {"origins": [{"kind": "Ingress", "ingressClass": "alb", "inferred": True}]})
+    assert zone.fate("aaaa") == FROZEN
+
+
+@pytest.mark.parametrize("frozen_by", [overriding(V4), {"defaults": {"addressFamilies": ["IPv4"]}}])
+def test_frozen_family_stays_frozen_when_the_targets_are_replaced(frozen_by: Object) -> None:
+    """The first case is what release 0.3.0 has stored after the same edit."""
+    zone = Edited({}, overriding(V4))
+    zone.generated("aaaa", AAAA, annotations={FROZEN_BY_ANNOTATION: settings(frozen_by).digest})
+    zone.source("nginx", V4, V6)
     assert zone.fate("aaaa") == FROZEN
 
 
