@@ -265,6 +265,16 @@ def test_frozen_family_stays_frozen_when_the_targets_are_replaced(frozen_by: Obj
     zone.generated("aaaa", AAAA, annotations={FROZEN_BY_ANNOTATION: settings(frozen_by).digest})
     zone.source("nginx", V4, V6)
     assert zone.fate("aaaa") == FROZEN
+    zone.source("nginx", V4)
+    assert zone.fate("aaaa") == DELETED
+
+
+def test_text_is_frozen_beside_the_new_targets_of_a_source_that_is_still_selected() -> None:
+    zone = Edited({}, classes("nginx") | overriding("10.0.0.9"))
+    zone.generated("txt", TXT)
+    text = {"origins": [{"kind": "DNSEndpoint"}], "targets": [], "records": [{"type": "TXT", "rdata": ["token"]}]}
+    zone.endpoint("two", V4, text)
+    assert zone.fate("txt") == FROZEN
 
 
 @pytest.mark.parametrize(("records", "fate"), [([{"type": "TXT", "rdata": ["token"]}], FROZEN), ([], DELETED)])
