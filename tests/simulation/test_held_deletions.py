@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.group import CONFIRM_CHANGE, ZONE_UNITS
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, UNDELETE, ZONE_UNITS
 from lib.kube.errors import Unavailable
 from tests.effort import effort
 from tests.simulation.held_zones import GUARDED, PROTECTED, Zone, renamed
@@ -331,6 +331,52 @@ def test_zone_delete_shows_the_held_records_and_asks(cluster):
     assert len(zone.served) == 12
     zone.run(f"zone delete {zone.key} --yes")
     assert not zone.served
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("safeguard", [PROTECTED, GUARDED], ids=["protection", "guard"])
+@pytest.mark.parametrize("way", ["confirm", "delete"])
+def test_deleted_zone_goes_with_its_held_records_after_a_confirmation(cluster, provider, safeguard, way):
+    zone = Zone(cluster, provider, safeguard)
+    zone.prune()
+    if way == "confirm":
+        cluster.delete(zone.view.zone())
+        zone.settle()
+        assert len(zone.served) == 12
+    zone.run(f"zone {way} {zone.key} --yes")
+    zone.settle()
+    assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
+
+
+@pytest.mark.parametrize("provider", ["route53"])
+def test_deleted_zone_takes_its_held_records_from_both_places_of_a_move(cluster):
+    zone = Zone(cluster)
+    cloud = View(cluster, f"{zone.view.name}-cloud", zone.view.domain, "route53")
+    cluster.apply(cloud.zone_class())
+    zone.run(f"zone move {zone.key} --zone-class {cloud.name} --yes")
+    zone.prune()
+    assert cloud.answers("h0") == only(zone.changes[0].value)
+    zone.run(f"zone delete {zone.key} --yes")
+    zone.settle()
+    assert (zone.served, list(cluster.backends["route53"].zones()), cluster.list(ZONE_UNITS)) == ([], [], [])
+
+
+@pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
+def test_deleted_zone_goes_with_the_records_of_lost_record_sets_after_a_confirmation(cluster, provider):
+    zone = Zone(cluster, provider, size=3)
+    uid = cluster.get(zone.view.zone())["metadata"]["uid"]
+    cluster.delete(*zone.manifests, zone.view.zone())
+    zone.settle()
+    cluster.patch(zone.view.zone(), {"metadata": {"annotations": {UNDELETE: uid}}})
+    zone.settle()
+    cluster.apply(zone.view.zone())
+    zone.settle()
+    cluster.delete(zone.view.zone())
+    zone.settle()
+    assert (len(zone.served), cluster.list(RECORD_SETS)) == (3, [])
+    zone.run(f"zone confirm {zone.key} --yes")
+    zone.settle()
+    assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
 
 
 @pytest.mark.parametrize("provider", ["cloudflare"])

@@ -97,7 +97,10 @@ def can_delete_units(draft: Draft) -> bool:
     if draft.zone_holds:
         return False
     if draft.state is ZoneState.TERMINATING:
-        return not _find_with_stored_item(draft) or is_ready_to_switch(draft)
+        # A confirmed deletion may have no RecordSet any more. Its item must request it before the ZoneUnits are deleted.
+        # Otherwise, the provider would keep the records, and refuse to delete the zone.
+        is_needed = _find_with_stored_item(draft) or draft.cache.progress.confirmed
+        return not is_needed or is_ready_to_switch(draft)
     return draft.state is ZoneState.KEEPING_RECORDS
 
 
