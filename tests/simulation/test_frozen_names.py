@@ -184,6 +184,17 @@ def test_one_confirmation_passes_the_change_guard_and_leaves_no_annotation(site:
     assert CONFIRM_CHANGE not in stored_zone(site)["metadata"].get("annotations", {})
 
 
+@pytest.mark.parametrize("flags", [["--dry-run"], ["--yes"], ["--remove-orphans", "--yes"]], ids=" ".join)
+def test_invalid_zone_takes_no_confirmation(site: Site, flags: list[str]) -> None:
+    edit(site, classes("alb"))
+    edit(site, {"select": [{"kinds": []}]})
+    done = site.cluster.cli.run("zone", "confirm", site.domain, "-n", PLATFORM, *flags)
+    assert (done.code, done.stdout, "spec.sources.select[0].kinds" in done.stderr) == (1, "", True), done
+    edit(site, classes("alb"))
+    assert (published(site), set(states(site).values())) == (set(LABELS), {FROZEN})
+    site.cluster.world.log[:] = [each for each in site.cluster.world.log if "cannot decode object" not in str(each)]
+
+
 def test_plan_prints_the_hash_that_confirms_the_edit_in_the_same_commit(site: Site, tmp_path: Path) -> None:
     def plan(**annotations: str) -> str:
         zone = site.public.zone(**stored_zone(site)["spec"] | {"sources": classes("alb")})

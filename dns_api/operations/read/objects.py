@@ -7,7 +7,14 @@ from typing import Any, override
 
 from pydantic import ValidationError
 
-from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition, is_condition_true
+from controllers.api.condition import (
+    INVALID_SPEC,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    find_condition,
+    is_condition_true,
+)
 from controllers.api.grant_advice import read_grant_gap
 from controllers.api.meta import ApiObject, NamespacedRef
 from controllers.api.server_group import group_in
@@ -133,6 +140,12 @@ class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
 
     def condition(self, condition_type: str) -> Condition | None:
         return find_condition(self.status.conditions, condition_type)
+
+    def require_valid(self) -> None:
+        """Raise CommandError if the Zone has bypassed admission, so that the manager sees no new annotation on it."""
+        accepted = self.condition(ConditionType.ACCEPTED)
+        if accepted is not None and accepted.reason == INVALID_SPEC:
+            raise CommandError(f"Zone {self.key} is invalid. {accepted.message}", "correct it, and try again")
 
 
 def servers_of(zone: StoredZone, *, group_if_unreadable: str | None = None) -> Servers:

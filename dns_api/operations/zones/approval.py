@@ -159,7 +159,8 @@ def guard_hash(zone: StoredZone) -> str:
 
 
 async def propose_approval(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
-    """Propose to confirm the change that the guard blocks. Raises KubeError."""
+    """Propose to confirm the change that the guard blocks. Raises KubeError, or CommandError for an invalid Zone."""
+    zone.require_valid()
     blocked = zone.status.blocked_change
     if blocked is None or not blocked.confirmation:
         return Proposal(notes=[f"no change to {zone.domain} needs confirmation"])

@@ -77,9 +77,10 @@ def _build_row(orphan: OrphanedRecords) -> Row:
 
 
 def propose_orphan_removal(zone: StoredZone) -> Proposal:
-    """Propose to remove the listed orphans of one place. Raises CommandError if the user cannot read the Zone."""
+    """Propose to remove the listed orphans of one place. Raises CommandError if the Zone is unreadable or invalid."""
     if isinstance(zone, SharedZone):
         raise zone.unreadable_error()
+    zone.require_valid()
     places = tracked_places(zone)
     place = next((each for each in places if each.ownership.removal_token), None)
     if place is None:
