@@ -361,20 +361,44 @@ def test_deleted_zone_takes_its_held_records_from_both_places_of_a_move(cluster)
     assert (zone.served, list(cluster.backends["route53"].zones()), cluster.list(ZONE_UNITS)) == ([], [], [])
 
 
+def lose_record_sets(zone):
+    """Cancel the deletion of all manifests, and apply only the Zone again."""
+    cluster, manifest = zone.cluster, zone.view.zone()
+    uid = cluster.get(manifest)["metadata"]["uid"]
+    cluster.delete(*zone.manifests, manifest)
+    zone.settle()
+    cluster.patch(manifest, {"metadata": {"annotations": {UNDELETE: uid}}})
+    zone.settle()
+    cluster.apply(manifest)
+    zone.settle()
+    assert (len(zone.served), cluster.list(RECORD_SETS)) == (len(zone.changes), [])
+
+
 @pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
 def test_deleted_zone_goes_with_the_records_of_lost_record_sets_after_a_confirmation(cluster, provider):
     zone = Zone(cluster, provider, size=3)
-    uid = cluster.get(zone.view.zone())["metadata"]["uid"]
-    cluster.delete(*zone.manifests, zone.view.zone())
+    lose_record_sets(zone)
+    cluster.delete(zone.view.zone())
     zone.settle()
-    cluster.patch(zone.view.zone(), {"metadata": {"annotations": {UNDELETE: uid}}})
+    assert len(zone.served) == 3
+    zone.run(f"zone confirm {zone.key} --yes")
     zone.settle()
-    cluster.apply(zone.view.zone())
+    assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
+
+
+@pytest.mark.parametrize("provider", ["cloudflare"])
+def test_unprotected_zone_names_the_lost_record_set_that_delays_its_deletion(cluster):
+    zone = Zone(cluster, "cloudflare", size=1)
+    lose_record_sets(zone)
+    zone.set_class({"deletionProtection": False})
     zone.settle()
     cluster.delete(zone.view.zone())
     zone.settle()
-    assert (len(zone.served), cluster.list(RECORD_SETS)) == (3, [])
-    zone.run(f"zone confirm {zone.key} --yes")
+    (lost,) = zone.manifests
+    assert f"such as {PLATFORM}/{lost['metadata']['name']}." in json.dumps(cluster.get(zone.view.zone())["status"])
+    cluster.apply(lost)
+    zone.settle()
+    cluster.delete(lost)
     zone.settle()
     assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
 

@@ -57,9 +57,6 @@ _ZONE_PROBLEMS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUE
 
 Other reasons, such as an outage or a failing identity, are copied to the RecordSets.
 """
-RECORD_SETS_REMAIN: Final = condition_false(
-    Reason.PROVIDER_CONFLICT, "The zone cannot be deleted while it has RecordSets. Delete them first."
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,8 +255,12 @@ class Steps:
         if self._is_retained():
             self._emit_zone_retained()
             return None
-        if not all(item.deleting for item in self.store.items):
-            return self._report_unobserved(RECORD_SETS_REMAIN, RECORD_SETS_REMAIN)
+        if remaining := next((item for item in self.store.items if not item.deleting), None):
+            # An item outlives its RecordSet if someone removes the finalizer, or a restore leaves the RecordSet out.
+            problem = f"The zone cannot be deleted while it has RecordSets, such as {remaining.key}."
+            fix = "Delete them first. If one no longer exists, create it again and then delete it."
+            refusal = condition_false(Reason.PROVIDER_CONFLICT, f"{problem} {fix}")
+            return self._report_unobserved(refusal, refusal)
         outcome = await manager.delete()
         return None if outcome.is_gone else self._report_without_zone(outcome)
 
