@@ -196,6 +196,26 @@ def test_invalid_edit_keeps_all_records_until_it_is_corrected() -> None:
             assert (failures(cluster, obj), state()) == ("", before), field
 
 
+def test_zone_that_is_corrected_during_its_deletion_takes_a_confirmation() -> None:
+    with run_tracked_zone("route53", admission=False) as (site, zone):
+        cluster, confirm = site.cluster, ("zone", "confirm", site.domain, "-n", PLATFORM, "--yes")
+        cluster.patch(site.public.zone_class(), {"spec": {"deletionProtection": True}})
+        expose(site, "www", OLD)
+        wait_for_records(site, "www", f"A {OLD}")
+        cluster.patch(zone, {"spec": {"allowedRecordSets": [BAD_GRANT]}})
+        cluster.world.sleep(SETTLE_S)
+        cluster.delete(zone)
+        cluster.world.sleep(SETTLE_S)
+        assert "is invalid" in cluster.cli.run(*confirm).stderr
+
+        cluster.patch(zone, {"spec": {"allowedRecordSets": zone["spec"]["allowedRecordSets"]}})
+        cluster.world.sleep(SETTLE_S)
+        assert records_at(site, "www") == {f"A {OLD}"}
+        done = cluster.run_patiently(*confirm)
+        assert done.code == 0, done
+        wait_for_records(site, "www")
+
+
 def test_restart_with_an_invalid_zone_keeps_default_targets_and_reports_new_hostnames() -> None:
     with run_tracked_zone("route53", admission=False) as (site, zone):
         cluster = site.cluster

@@ -144,8 +144,9 @@ class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
     def require_valid(self) -> None:
         """Raise CommandError if the Zone has bypassed admission, so that the manager sees no new annotation on it."""
         accepted = self.condition(ConditionType.ACCEPTED)
-        if accepted is not None and accepted.reason == INVALID_SPEC:
-            raise CommandError(f"Zone {self.key} is invalid. {accepted.message}", "correct it, and try again")
+        # A terminating Zone keeps its last Accepted condition, even after the spec is corrected.
+        if accepted and accepted.reason == INVALID_SPEC and accepted.observed_generation == self.meta.generation:
+            raise CommandError(f"Zone {self.key} is invalid. {accepted.message}")
 
 
 def servers_of(zone: StoredZone, *, group_if_unreadable: str | None = None) -> Servers:
