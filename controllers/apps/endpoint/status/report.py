@@ -122,8 +122,10 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
     own = [each for each in inputs.record_sets if not _is_absent(source.key, inputs.zone_for(each), inputs)]
     state = planned_state(plan, own, inputs)
     if frozen := [each for each in decision.frozen.values() if source.key in each.endpoints]:
-        zone = frozen[-1].zone
-        state = with_frozen_records(state, zone.key, inputs.placement(zone).verdicts[source.key])
+        causes = {each.zone.key: inputs.placement(each.zone).verdicts[source.key] for each in reversed(frozen)}
+        # If several views have frozen records, name one whose own settings are not the cause. Nobody expects that one.
+        zone = max(causes, key=lambda key: causes[key].is_in_child_zone or causes[key].is_selected_elsewhere)
+        state = with_frozen_records(state, zone, causes[zone])
     if state is not None and (unsafe := _warn_of_unsafe_handover(source, inputs)):
         state = min(unsafe, state, key=worst_first)
     if state is not None and state.is_live and not state.message:

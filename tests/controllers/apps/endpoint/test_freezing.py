@@ -100,6 +100,17 @@ def test_new_view_freezes_the_name_that_it_takes_from_a_zone_without_selectors()
     assert f"Zone {NAMESPACE}/private selects" in zone.report().message
 
 
+@pytest.mark.parametrize("names", [("a", "b"), ("b", "a")])
+def test_frozen_edit_of_one_view_does_not_hide_that_a_new_view_freezes_another(names: tuple[str, str]) -> None:
+    zone, before = Edited({}, {}), settings(classes("nginx"))
+    zone.zone("lan", {"sourceHistory": {"settings": [before.dump()]}}, {"sources": classes("ngnix")})
+    zone.generated(names[0])
+    zone.generated(names[1], {"zoneRef": {"name": "lan"}}, annotations={SELECTED_BY_ANNOTATION: before.digest})
+    zone.view("private", **classes("nginx"))
+    assert (zone.fate("a"), zone.fate("b")) == (FROZEN, FROZEN)
+    assert f"Zone {NAMESPACE}/private selects" in zone.report().message
+
+
 def test_source_that_switches_to_the_class_of_another_view_leaves_during_an_edit_of_that_view() -> None:
     zone = Edited({}, {})
     zone.view("private", **classes("internal"))
