@@ -120,20 +120,10 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
         return _report_excess(source, decision, failure)
     plan = _own_plan(source.key, decision)
     own = [each for each in inputs.record_sets if not _is_absent(source.key, inputs.zone_for(each), inputs)]
-    state = planned_state(plan, own, inputs)
-    if frozen := [each for each in decision.frozen.values() if source.key in each.endpoints]:
-        causes = {each.zone.key: inputs.placement(each.zone).verdicts[source.key] for each in reversed(frozen)}
-        # If several views have frozen records, name one whose own settings are not the cause. Nobody expects that one.
-        zone = max(causes, key=lambda key: causes[key].is_in_child_zone or causes[key].is_selected_elsewhere)
-        state = with_frozen_records(state, zone, causes[zone])
-    if state is not None and (unsafe := _warn_of_unsafe_handover(source, inputs)):
-        state = min(unsafe, state, key=worst_first)
-    if state is not None and state.is_live and not state.message:
-        state = _note_withheld_from_node(state, source, inputs)
     is_planned = plan.desired and plan.resolved
     listed = (*plan.desired, *plan.previous) if is_planned else sorted(own, key=lambda each: each.spec.type)
     return HostnameReport(
-        state=state,
+        state=_with_remarks(planned_state(plan, own, inputs), source, decision),
         failure=plan.failure,
         message=_resolved_message(plan, has_record_sets=bool(listed)),
         zone=_zone_status(plan.zone) if plan.zone is not None else None,
@@ -141,6 +131,22 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
         record_sets=tuple(_record_set_status(each, source, inputs) for each in listed),
         unprogrammed=tuple(_unprogrammed(plan, inputs)),
     )
+
+
+def _with_remarks(state: Publication | None, source: EndpointRecordSet, decision: Decision) -> Publication | None:
+    """Add what the plan does not show to a hostname's state: frozen records, an unsafe move or a withheld address."""
+    inputs = decision.inputs
+    if frozen := [each for each in decision.frozen.values() if source.key in each.endpoints]:
+        causes = {each.zone.key: inputs.placement(each.zone).verdicts[source.key] for each in reversed(frozen)}
+        # The state can name only one view. A user who has edited a view expects frozen names there, so prefer a view
+        # that has lost the name to another Zone.
+        zone = max(causes, key=lambda key: causes[key].is_in_child_zone or causes[key].is_selected_elsewhere)
+        state = with_frozen_records(state, zone, causes[zone])
+    if state is None:
+        return None
+    if unsafe := _warn_of_unsafe_handover(source, inputs):
+        state = min(unsafe, state, key=worst_first)
+    return _note_withheld_from_node(state, source, inputs) if state.is_live and not state.message else state
 
 
 def _note_withheld_from_node(live: Publication, source: EndpointRecordSet, inputs: HostnameInputs) -> Publication:

@@ -111,6 +111,20 @@ def test_frozen_edit_of_one_view_does_not_hide_that_a_new_view_freezes_another(n
     assert f"Zone {NAMESPACE}/private selects" in zone.report().message
 
 
+@pytest.mark.parametrize("names", [("a", "b"), ("b", "a")])
+def test_frozen_edit_of_one_view_does_not_hide_that_a_child_zone_freezes_another(names: tuple[str, str]) -> None:
+    covering = {"coverChildZones": True}
+    zone, before = Edited(covering, {}), settings(covering | classes("nginx"))
+    zone.zone("lan", {"sourceHistory": {"settings": [before.dump()]}}, {"sources": covering | classes("ngnix")})
+    zone.generated(names[0])
+    zone.generated(names[1], {"zoneRef": {"name": "lan"}}, annotations={SELECTED_BY_ANNOTATION: before.digest})
+    zone.zone("child", None, {"domainName": HOSTNAME, "zoneClassRef": {"name": "other"}})
+    for name, group in (("class", "default"), ("other", "internal")):
+        store(zone.context.zone_classes, name, zone_class(name, spec={"parameters": {"serverGroup": group}}))
+    assert (zone.fate("a"), zone.fate("b")) == (FROZEN, FROZEN)
+    assert f"belongs to Zone {NAMESPACE}/child" in zone.report().message
+
+
 def test_source_that_switches_to_the_class_of_another_view_leaves_during_an_edit_of_that_view() -> None:
     zone = Edited({}, {})
     zone.view("private", **classes("internal"))
