@@ -1,8 +1,11 @@
 """A mass deletion is held for every writer, and can be taken back without a gap in the answers."""
 
 import json
+import re
+import shlex
 from contextlib import suppress
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
@@ -365,42 +368,91 @@ def lose_record_sets(zone):
     """Cancel the deletion of all manifests, and apply only the Zone again."""
     cluster, manifest = zone.cluster, zone.view.zone()
     uid = cluster.get(manifest)["metadata"]["uid"]
-    cluster.delete(*zone.manifests, manifest)
+    cluster.delete(manifest)  # If the RecordSets went first, they would be held as a mass deletion.
+    zone.settle()
+    cluster.delete(*zone.manifests)
     zone.settle()
     cluster.patch(manifest, {"metadata": {"annotations": {UNDELETE: uid}}})
     zone.settle()
     cluster.apply(manifest)
     zone.settle()
-    assert (len(zone.served), cluster.list(RECORD_SETS)) == (len(zone.changes), [])
+    assert (len(zone.served), cluster.list(RECORD_SETS), zone.blocked) == (len(zone.changes), [], None)
+
+
+@pytest.mark.parametrize("provider", PROVIDERS[1:])
+@pytest.mark.parametrize("is_protected", [True, False])
+@pytest.mark.parametrize("way", ["confirm", "keep", "apply"])
+def test_records_of_lost_record_sets_hold_a_deleted_zone_until_a_user_chooses(cluster, provider, is_protected, way):
+    zone = Zone(cluster, provider, size=3)
+    lose_record_sets(zone)
+    zone.set_class({"deletionProtection": is_protected})
+    zone.settle()
+    with zone.always_served():
+        cluster.delete(zone.view.zone())
+        zone.settle()
+    assert f"3, such as {PLATFORM}/{zone.manifests[0]['metadata']['name']}, no longer exist" in zone.blocked["message"]
+    match way:
+        case "confirm":
+            assert zone.run(f"zone confirm {zone.key} --yes").count(" A ") == 3
+        case "keep":
+            zone.run(f"zone delete {zone.key} --keep-records --yes")
+        case "apply":
+            zone.run(f"zone undelete {zone.key} --yes")
+            cluster.apply(*zone.manifests)
+            zone.assert_restored()
+            return
+    zone.settle()
+    assert (cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == (None, [])
+    assert len(zone.served) == (3 if way == "keep" else 0)
 
 
 @pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
-def test_deleted_zone_goes_with_the_records_of_lost_record_sets_after_a_confirmation(cluster, provider):
+@pytest.mark.parametrize("kept", [0, 1])
+def test_zone_delete_shows_and_deletes_the_records_of_lost_record_sets(cluster, provider, kept):
     zone = Zone(cluster, provider, size=3)
     lose_record_sets(zone)
-    cluster.delete(zone.view.zone())
+    zone.set_class({"deletionProtection": False})
+    cluster.apply(*zone.manifests[:kept])
     zone.settle()
-    assert len(zone.served) == 3
-    zone.run(f"zone confirm {zone.key} --yes")
-    zone.settle()
+    question = zone.run(f"zone delete {zone.key}", code=1)
+    assert all(each.value in question for each in zone.changes)
+    assert "whose RecordSets no longer exist" in question
+    output = zone.run(f"zone delete {zone.key} --with-records")
+    assert "and 3 record sets" in output
     assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
+    assert cluster.cli.run(*shlex.split(re.findall("`dns-api (restore .*)`", output)[0])).code == 0
+    zone.settle()
+    assert len(zone.served) == kept
 
 
-@pytest.mark.parametrize("provider", ["cloudflare"])
-def test_unprotected_zone_names_the_lost_record_set_that_delays_its_deletion(cluster):
-    zone = Zone(cluster, "cloudflare", size=1)
+def test_unprotected_hosted_zone_goes_with_the_records_of_lost_record_sets(cluster):
+    zone = Zone(cluster, size=3)
     lose_record_sets(zone)
     zone.set_class({"deletionProtection": False})
     zone.settle()
     cluster.delete(zone.view.zone())
     zone.settle()
-    (lost,) = zone.manifests
-    assert f"such as {PLATFORM}/{lost['metadata']['name']}." in json.dumps(cluster.get(zone.view.zone())["status"])
-    cluster.apply(lost)
-    zone.settle()
-    cluster.delete(lost)
-    zone.settle()
     assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
+
+
+@pytest.mark.parametrize("provider", ["cloudflare"])
+def test_confirmed_deletion_of_a_zone_ends_if_the_manager_is_killed_at_any_write(cluster):
+    for number in count(1):
+        zone, writes = Zone(cluster, "cloudflare", size=3), []
+        zone.prune()
+        cluster.delete(zone.view.zone())
+        zone.settle()
+        cluster.patch(zone.view.zone(), {"metadata": {"annotations": {CONFIRM_CHANGE: zone.blocked["confirmation"]}}})
+        cluster.listeners.append(writes.append)
+        with faults.kill_at_write(cluster, cluster.leader, number):
+            zone.settle()
+        cluster.listeners.remove(writes.append)
+        cluster.wait_until_healthy()
+        zone.settle()
+        assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
+        if number >= sum(each.record.key.plural != "leases" for each in writes):
+            break
+    assert number > 3
 
 
 @pytest.mark.parametrize("provider", ["cloudflare"])

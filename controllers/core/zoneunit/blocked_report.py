@@ -26,6 +26,8 @@ def report_blocked(draft: Draft, change_set: GuardedChangeSet) -> BlockedChange:
             f"Blocked by deletion protection: deleting {format_list(containers, MAX_LISTED_NAMESPACES)} would delete "
             f"{len(protected)} record sets. They stay published."
         )
+        if lost := [change.key for change in protected if not change.uid]:
+            sentences.append(f"The RecordSets of {len(lost)}, such as {min(lost)}, no longer exist.")
     if massive := change_set.massive:
         total = sum(1 for _ in hand_written_items(draft, massive))
         sentences.append(

@@ -18,6 +18,7 @@ from controllers.api.deletion_protection import (
 )
 from controllers.api.derived import has_source_beside_it
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.draft import Draft
@@ -29,10 +30,20 @@ from lib.kube.objects import ObjectKey
 def select_cascading(inputs: ZoneInputs, changes: Changes) -> Changes:
     """Return the protected deletions that follow from deleting a Zone, a namespace or the RecordSet CRD."""
     if not inputs.has_deletion_protection:
-        return frozenset()
+        return frozenset(change for change in changes if not change.uid and protects_lost_records(inputs))
     exempt = {claim.key for claim in inputs.record_sets if _goes_with_its_application(inputs, claim)}
     deletions = (change for change in changes if change.action is GuardedAction.DELETE and change.key not in exempt)
     return frozenset(change for change in deletions if deleted_container(inputs, change.key))
+
+
+def protects_lost_records(inputs: ZoneInputs) -> bool:
+    """Return whether the records of lost RecordSets hold a deleted Zone, whatever its ZoneClass says.
+
+    An item outlives its RecordSet if someone removes the finalizer, or a restore leaves the RecordSet out. Nobody has
+    asked to delete those records, and nothing would manage them if they stayed at the provider, so a user must choose.
+    """
+    zone = inputs.zone
+    return zone is not None and zone.deleting and traits_of(zone.spec.provider.name).keeps_zone_after_deletion
 
 
 def _goes_with_its_application(inputs: ZoneInputs, claim: RecordSet) -> bool:

@@ -305,7 +305,7 @@ def _refuse_erasing_adopted_zone(proposal: Proposal) -> None:
     A user who undoes an import expects the provider's zone to stay, and --yes skips the question that says otherwise.
     """
     (deletion,) = proposal.steps_of(Deletion)
-    if deletion.zone.spec.adoption and deletion.records and deletion.erasure is not Erasure.NOTHING:
+    if deletion.zone.spec.adoption and deletion.size and deletion.erasure is not Erasure.NOTHING:
         raise CommandError(
             f"{deletion.subject} was imported or adopted, and deleting it would erase records at its provider",
             "set --keep-records to only stop managing the zone, or --with-records to erase the records",

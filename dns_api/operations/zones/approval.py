@@ -19,6 +19,7 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import is_partial
 from dns_api.operations.read.store import ObjectStatus, Record, has_frozen_names, list_units
 from dns_api.operations.read.waiting import wait_for
+from dns_api.operations.zones.lost_records import describe_lost_records
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, Invalid, NotFound
@@ -191,6 +192,8 @@ async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Re
         elif is_outdated or each.awaits_confirmation:
             blocked.append(Row(each.fqdn, each.type, format_content(each.type, item), declared))
             writes.append(Change(each, each))
+    if zone.deleting:
+        blocked += await describe_lost_records(client, zone, records)
     return Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])
 
 

@@ -15,7 +15,7 @@ from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
 from dns_api.operations.change.bulk import write_all
 from dns_api.operations.change.checks.records import describe_override
-from dns_api.operations.change.diff import Section, compare_changes
+from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, wait_until_deleted
 from dns_api.operations.change.result import Deed, Verb
@@ -35,6 +35,7 @@ from dns_api.operations.read.store import Owner, Record, describe_delegation, dn
 from dns_api.operations.read.views import list_other_views
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.lifecycle import delete_dedicated_class
+from dns_api.operations.zones.lost_records import describe_lost_records
 from dns_api.operations.zones.parent import is_delegated_by_hand, removal_wait_s
 from dns_api.operations.zones.removed_records import remember_records
 from dns_api.operations.zones.undelete import annotate_zone
@@ -44,7 +45,7 @@ from lib.kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey
 
 RELEASE_TIMEOUT_S: Final = 120.0
-_MAX_LISTED_FROZEN: Final = 10
+_MAX_LISTED_RECORDS: Final = 10
 MAX_LISTED_WITHDRAWALS: Final = 5
 _REMOVE_WITHDRAWALS: Final = (
     "archive the ready ones with `dns-api withdrawal archive -A >> withdrawals.yaml`, "
@@ -75,6 +76,12 @@ class Deletion(Step):
     """The zone's update keys and tokens. This step keeps them."""
     revocable: Sequence[Credential] = ()
     """The `credentials` that no other zone depends on."""
+    lost: Sequence[Row] = ()
+    """The published record sets that are deleted too, although they have no RecordSet."""
+
+    @property
+    def size(self) -> int:
+        return len(self.records) + len(self.lost)
 
     @property
     def withdrawal_note(self) -> str:
@@ -115,7 +122,7 @@ class Deletion(Step):
 
     @property
     def needs_confirmation(self) -> bool:
-        return bool(self.records or self.leaves_delegation or self.zone.spec.catalog)
+        return bool(self.size or self.leaves_delegation or self.zone.spec.catalog)
 
     @property
     def subject(self) -> str:
@@ -155,7 +162,7 @@ class Deletion(Step):
         """What is deleted, such as `zone example.com and 3 record sets`."""
         if self.keeps_records or self.zone.spec.catalog:
             return self.subject
-        return f"{self.subject} and {pluralize(len(self.records), 'record set')}"
+        return f"{self.subject} and {pluralize(self.size, 'record set')}"
 
     @override
     def deeds(self) -> Sequence[Deed]:
@@ -167,7 +174,7 @@ class Deletion(Step):
 
     @override
     def sections(self) -> Sequence[Section]:
-        return [Section(compare_changes(self._changes))]
+        return [Section([*compare_changes(self._changes), *self.lost])]
 
     @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
@@ -204,7 +211,10 @@ async def propose_deletion(
     credentials = await list_credentials(Reader(client, zone.key.namespace), [zone.key])
     shared = await _find_shared_keys(client, credentials.found)
     revocable = [each for each in credentials.found if each not in shared]
-    deletion = Deletion(zone, records, bool(views), keep_records, erasure, withdrawals, credentials.found, revocable)
+    lost = [] if keep_records else await describe_lost_records(client, zone, records)
+    deletion = Deletion(
+        zone, records, bool(views), keep_records, erasure, withdrawals, credentials.found, revocable, lost
+    )
 
     effect = await describe_effect(client, zone, zone_class, keep_records=keep_records)
     if keep_records and not deletion.can_keep_zone:
@@ -225,17 +235,21 @@ async def propose_deletion(
         kept.append(f"{each} is kept, because it also covers {zones}; it works again if you create the zone again")
     warnings = [*_find_dependents(zone, views, kept), *_find_delegation_warnings(deletion)]
     if erasure is not Erasure.NOTHING:
-        warnings += _find_unrestorable(records)
+        warnings += _find_unrestorable(deletion)
     if withdrawals:
         warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
     steps = [deletion, Revocation(revocable)] if revoke else [deletion]
     return Proposal(steps, notes=notes, warnings=warnings, delay_s=removal_wait_s(zone))
 
 
-def _find_unrestorable(records: Sequence[Record]) -> Iterator[str]:
-    """Yield a warning about frozen records. The zone keeps such a record, but would not publish it a second time."""
+def _find_unrestorable(deletion: Deletion) -> Iterator[str]:
+    """Yield warnings about records that the zone keeps, but would not publish a second time."""
+    if deletion.lost:
+        names = format_list([f"{each.name} {each.type}" for each in deletion.lost], _MAX_LISTED_RECORDS)
+        yield f"a restore does not bring back records whose RecordSets no longer exist: {names}"
+    records = deletion.records
     if frozen := [each for each in records if each.is_rejected and each.conditions.is_true(ConditionType.PROGRAMMED)]:
-        names = format_list([f"{each} of namespace {each.key.namespace}" for each in frozen], _MAX_LISTED_FROZEN)
+        names = format_list([f"{each} of namespace {each.key.namespace}" for each in frozen], _MAX_LISTED_RECORDS)
         yield f"a restore does not publish frozen records again until the zone allows them: {names}"
 
 
@@ -373,7 +387,7 @@ async def delete_zone(
             await remember_records(
                 client, zone, deletion.own_records, are_erased=deletion.erasure is not Erasure.NOTHING
             )
-        if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
+        if deletion.size:  # The user asked for their deletion, so deletion protection needs no second confirmation.
             await annotate_zone(client, zone, CONFIRM_CHANGE)
         # Watches of different kinds are not ordered. If the manager saw a RecordSet go before it saw the Zone go, it
         # would give the name or the quota to a rejected RecordSet, and delete the record's copy from an including view.

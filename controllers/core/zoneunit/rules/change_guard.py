@@ -33,7 +33,12 @@ from controllers.core.zoneunit.guard import (
 )
 from controllers.core.zoneunit.held import Successors, find_held_deletions, find_note, select_continued
 from controllers.core.zoneunit.hold import POLL_S, ZONE, Hold
-from controllers.core.zoneunit.protection import find_massive, select_cascading, select_unannounced
+from controllers.core.zoneunit.protection import (
+    find_massive,
+    protects_lost_records,
+    select_cascading,
+    select_unannounced,
+)
 
 
 def hold_unconfirmed(draft: Draft) -> Iterator[Hold]:
@@ -112,7 +117,8 @@ def _find_unconfirmed(draft: Draft, successors: Successors) -> GuardedChangeSet 
     first step, the hash in the Zone's annotation no longer matches the remaining changes.
     """
     inputs, zone, progress = draft.inputs, draft.zone, draft.cache.progress
-    if inputs.change_guard is None and not inputs.has_deletion_protection and not draft.stored.held:
+    is_protected = inputs.has_deletion_protection or protects_lost_records(inputs)
+    if inputs.change_guard is None and not is_protected and not draft.stored.held:
         progress.confirmed = frozenset()
         return None
     refused_items, held_deletions = draft.refused_items, find_held_deletions(draft)
