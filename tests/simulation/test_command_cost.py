@@ -88,7 +88,7 @@ class Installation:
 
         async def count(client: Client, method: str, path: str, query: Any, *rest: Any, **options: Any) -> bytes:
             body = await send(client, method, path, query, *rest, **options)
-            if client in clients:
+            if client in clients and not _renews_watch(query):
                 cost.requests.append(f"{method} {path} {query}")
                 cost.objects += len(json.loads(body).get("items", ()))
                 cost.response_bytes += len(body)
@@ -97,6 +97,11 @@ class Installation:
         with _opened_clients() as clients, patch.object(Client, "_request", count):
             self.run(command)
         return cost
+
+
+def _renews_watch(query: Any) -> bool:
+    """A watch ends after a random time, so a long wait makes a varying number of these requests."""
+    return query.get("limit") == "1" and query.get("fieldSelector", "").startswith("metadata.name=")
 
 
 @contextmanager
