@@ -42,8 +42,11 @@ def protects_lost_records(inputs: ZoneInputs) -> bool:
     An item outlives its RecordSet if someone removes the finalizer, or a restore leaves the RecordSet out. Nobody has
     asked to delete those records, and nothing would manage them if they stayed at the provider, so a user must choose.
     """
-    zone = inputs.zone
-    return zone is not None and zone.deleting and traits_of(zone.spec.provider.name).keeps_zone_after_deletion
+    if inputs.zone is None or not inputs.zone.deleting:
+        return False
+    standby = inputs.move.standby.units if inputs.move.standby is not None else ()
+    providers = (inputs.zone.spec.provider, *(unit.spec.provider for unit in standby))
+    return any(traits_of(each.name).keeps_zone_after_deletion for each in providers)
 
 
 def _goes_with_its_application(inputs: ZoneInputs, claim: RecordSet) -> bool:
