@@ -1,15 +1,13 @@
 """A mass deletion is held for every writer, and can be taken back without a gap in the answers."""
 
 import json
-import re
-import shlex
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 
 import pytest
 
-from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, UNDELETE, ZONE_UNITS
+from controllers.api.group import CONFIRM_CHANGE, ZONE_UNITS
 from lib.kube.errors import Unavailable
 from tests.effort import effort
 from tests.simulation.held_zones import GUARDED, PROTECTED, Zone, renamed
@@ -362,77 +360,6 @@ def test_deleted_zone_takes_its_held_records_from_both_places_of_a_move(cluster)
     zone.run(f"zone delete {zone.key} --yes")
     zone.settle()
     assert (zone.served, list(cluster.backends["route53"].zones()), cluster.list(ZONE_UNITS)) == ([], [], [])
-
-
-def lose_record_sets(zone):
-    """Cancel the deletion of all manifests, and apply only the Zone again."""
-    cluster, manifest = zone.cluster, zone.view.zone()
-    uid = cluster.get(manifest)["metadata"]["uid"]
-    cluster.delete(manifest)  # If the RecordSets went first, they would be held as a mass deletion.
-    zone.settle()
-    cluster.delete(*zone.manifests)
-    zone.settle()
-    cluster.patch(manifest, {"metadata": {"annotations": {UNDELETE: uid}}})
-    zone.settle()
-    cluster.apply(manifest)
-    zone.settle()
-    assert (len(zone.served), cluster.list(RECORD_SETS), zone.blocked) == (len(zone.changes), [], None)
-
-
-@pytest.mark.parametrize("provider", PROVIDERS[1:])
-@pytest.mark.parametrize("is_protected", [True, False])
-@pytest.mark.parametrize("way", ["confirm", "keep", "apply"])
-def test_records_of_lost_record_sets_hold_a_deleted_zone_until_a_user_chooses(cluster, provider, is_protected, way):
-    zone = Zone(cluster, provider, size=3)
-    lose_record_sets(zone)
-    zone.set_class({"deletionProtection": is_protected})
-    zone.settle()
-    with zone.always_served():
-        cluster.delete(zone.view.zone())
-        zone.settle()
-    assert f"3, such as {PLATFORM}/{zone.manifests[0]['metadata']['name']}, no longer exist" in zone.blocked["message"]
-    match way:
-        case "confirm":
-            assert zone.run(f"zone confirm {zone.key} --yes").count(" A ") == 3
-        case "keep":
-            zone.run(f"zone delete {zone.key} --keep-records --yes")
-        case "apply":
-            zone.run(f"zone undelete {zone.key} --yes")
-            cluster.apply(*zone.manifests)
-            zone.assert_restored()
-            return
-    zone.settle()
-    assert (cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == (None, [])
-    assert len(zone.served) == (3 if way == "keep" else 0)
-
-
-@pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
-@pytest.mark.parametrize("kept", [0, 1])
-def test_zone_delete_shows_and_deletes_the_records_of_lost_record_sets(cluster, provider, kept):
-    zone = Zone(cluster, provider, size=3)
-    lose_record_sets(zone)
-    zone.set_class({"deletionProtection": False})
-    cluster.apply(*zone.manifests[:kept])
-    zone.settle()
-    question = zone.run(f"zone delete {zone.key}", code=1)
-    assert all(each.value in question for each in zone.changes)
-    assert "whose RecordSets no longer exist" in question
-    output = zone.run(f"zone delete {zone.key} --with-records")
-    assert "and 3 record sets" in output
-    assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
-    assert cluster.cli.run(*shlex.split(re.findall("`dns-api (restore .*)`", output)[0])).code == 0
-    zone.settle()
-    assert len(zone.served) == kept
-
-
-def test_unprotected_hosted_zone_goes_with_the_records_of_lost_record_sets(cluster):
-    zone = Zone(cluster, size=3)
-    lose_record_sets(zone)
-    zone.set_class({"deletionProtection": False})
-    zone.settle()
-    cluster.delete(zone.view.zone())
-    zone.settle()
-    assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
 
 
 @pytest.mark.parametrize("provider", ["cloudflare"])

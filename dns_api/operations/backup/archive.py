@@ -103,6 +103,7 @@ class Backup:
         zone: The only zone in the backup, if it was made for the deletion of that zone.
         neighbors: The other Zones at, above or below the domain of that `zone`, which its `objects` do not show.
         tokens: The tokens of `dns-api up`, without their digests. None if the backup does not list them.
+        absent: The RecordSets of that `zone` that had an item but did not exist. Other missing ones were unreadable.
     """
 
     objects: Objects
@@ -110,6 +111,7 @@ class Backup:
     zone: ObjectKey | None = None
     neighbors: Sequence[HeldDomain] = ()
     tokens: Sequence[Token] | None = None
+    absent: Sequence[ObjectKey] = ()
 
 
 def referenced_secrets(objects: Objects) -> list[ObjectKey]:
@@ -158,6 +160,7 @@ def encode_backup(backup: Backup) -> bytes:
             "zone": backup.zone._asdict() if backup.zone else None,
             "neighbors": [{"zone": each.zone._asdict(), "domain": each.domain} for each in backup.neighbors],
             "tokens": None if backup.tokens is None else [each.to_secret() for each in backup.tokens],
+            "absent": [each._asdict() for each in backup.absent],
         }
     )
     if len(content) > MAX_BACKUP_BYTES:
@@ -218,7 +221,8 @@ def _parse_backup(content: Manifest) -> Backup:
     zone = ObjectKey(**content["zone"]) if content.get("zone") else None
     neighbors = [HeldDomain(ObjectKey(**each["zone"]), each["domain"]) for each in content.get("neighbors", ())]
     tokens = None if content.get("tokens") is None else list(filter(None, map(parse_secret, content["tokens"])))
-    return Backup(objects, servers, zone, neighbors, tokens)
+    absent = [ObjectKey(**each) for each in content.get("absent", ())]
+    return Backup(objects, servers, zone, neighbors, tokens, absent)
 
 
 def _has_dns_annotation(service: Manifest) -> bool:

@@ -4,7 +4,7 @@ The ZoneUnits of a backup say which RecordSet had each name, and which of the pr
 writes them back while the controllers are paused. It thus needs no adoption, and the age of a RecordSet decides nothing.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from controllers.api.condition import ConditionType
@@ -54,11 +54,14 @@ def _established_keys(unit: Manifest) -> set[ObjectKey]:
     return established
 
 
-def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[ObjectKey]:
+def select_returning(
+    backup: Objects, live: Objects, zone: ObjectKey, absent: Container[ObjectKey] = ()
+) -> set[ObjectKey]:
     """Return the RecordSets whose saved items return when only one zone is restored.
 
     Hand-written RecordSets always return. The sources and the other zones are not restored, so a generated RecordSet
     returns only to keep a name for its tenant. Its controller then brings the records up to date.
+    The item of an `absent` RecordSet is the only copy of its records, and returns as it was.
     """
     present = _PresentZone.read(live, zone, backup[ZONES][zone]["spec"]["domainName"])
     returning = set()
@@ -66,7 +69,8 @@ def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[Obj
         key = owner_of(item)
         # The backup of a deleted zone lacks the RecordSets that the deleting user could not read.
         record_set = backup[RECORD_SETS].get(key) or live[RECORD_SETS].get(key)
-        if _returns(item, record_set, present):
+        is_only_copy = record_set is None and key in absent and not is_being_deleted(item)
+        if is_only_copy or _returns(item, record_set, present):
             returning.add(key)
     return returning
 

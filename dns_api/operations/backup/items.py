@@ -2,8 +2,8 @@
 
 from collections.abc import Container, Iterable, Mapping
 
-from controllers.api.group import ZONE_UNITS
-from dns_api.operations.backup.archive import Objects
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from dns_api.operations.backup.archive import Backup, Objects
 from dns_api.operations.read.store import StoredRecordSet
 from lib.kube.objects import Manifest, ObjectKey
 
@@ -31,6 +31,13 @@ def without_items(units: Mapping[ObjectKey, Manifest], owners: Container[ObjectK
 def published_keys(objects: Objects) -> set[ObjectKey]:
     """Return the RecordSets that have an item."""
     return {owner_of(item) for unit in objects[ZONE_UNITS].values() for item in items_of(unit)}
+
+
+def absent_keys(backup: Backup) -> set[ObjectKey]:
+    """Return the RecordSets that had an item but did not exist, because their deletion was held or they were lost."""
+    if backup.zone is not None:
+        return set(backup.absent)
+    return published_keys(backup.objects) - backup.objects[RECORD_SETS].keys()
 
 
 def results_of(unit: Manifest) -> dict[ObjectKey, Manifest]:

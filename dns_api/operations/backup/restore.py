@@ -33,6 +33,7 @@ from controllers.providers.hosted.dnssec.secret import merge_keys
 from dns_api.operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Objects, read_objects
 from dns_api.operations.backup.holders import find_displaced, find_domain_conflicts, without_superseded_requests
 from dns_api.operations.backup.items import (
+    absent_keys,
     is_being_deleted,
     is_written_by_controller,
     items_of,
@@ -215,7 +216,7 @@ async def check_restore(client: Client, request: RestoreRequest) -> Scope:
     live = await read_objects(client)
     scope = Scope(without_superseded_requests(request.backup.objects, live), live)
     if request.zone:
-        scope = select_zone(scope.backup, live, request.zone)
+        scope = select_zone(scope.backup, live, request.zone, absent_keys(request.backup))
     problems = list(find_domain_conflicts(scope.backup, live, request.backup))
     scope = keep_places(scope)
     if not request.prune:

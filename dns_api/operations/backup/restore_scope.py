@@ -57,12 +57,12 @@ class Scope:
     failures: tuple[str, ...] = ()
 
 
-def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
+def select_zone(backup: Objects, live: Objects, zone: ObjectKey, absent: Collection[ObjectKey] = ()) -> Scope:
     """Narrow a restore to one zone, so that it changes no other.
 
     Sources can publish in several zones, so they are left as they are. See `select_returning` for their records.
     """
-    selected = _objects_of_zone(backup, live, zone)
+    selected = _objects_of_zone(backup, zone, select_returning(backup, live, zone, absent))
     if _is_absent_hosted_child(backup, live, zone):
         selected = _as_unserved(selected)
     others = parse_each(StoredZone.parse, (each for key, each in live[ZONES].items() if key != zone))
@@ -87,7 +87,7 @@ def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
     return Scope(selected, live | narrowed, tuple(warnings))
 
 
-def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects:
+def _objects_of_zone(backup: Objects, zone: ObjectKey, returning: Collection[ObjectKey]) -> Objects:
     def where(ref: ResourceRef, belongs: Callable[[Manifest], bool]) -> dict[ObjectKey, Manifest]:
         return {key: each for key, each in backup[ref].items() if belongs(each)}
 
@@ -102,7 +102,6 @@ def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects
     selected[RECORD_WITHDRAWAL_WAIVERS] = where(
         RECORD_WITHDRAWAL_WAIVERS, lambda each: each["spec"]["claimRef"]["uid"] in claims
     )
-    returning = select_returning(backup, live, zone)
     hand_written = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_written_by_controller(each))
     selected[RECORD_SETS] = hand_written | _only(backup[RECORD_SETS], returning)
     for key, unit in where(ZONE_UNITS, lambda each: zone_of_unit(each) == zone).items():

@@ -14,7 +14,15 @@ from controllers.api.zone import count_switched
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.api.zone_unit import ERASED_STATE, UnitRecordSetStatus
 from dns_api.operations.backup.archive import RESOURCES, Backup, HeldDomain, Objects, encode_backup
-from dns_api.operations.backup.items import is_being_deleted, items_of, owner_of, results_of, with_items, zone_of_unit
+from dns_api.operations.backup.items import (
+    is_being_deleted,
+    items_of,
+    owner_of,
+    published_keys,
+    results_of,
+    with_items,
+    zone_of_unit,
+)
 from dns_api.operations.change.builder import DEDICATED_ANNOTATION
 from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext
 from dns_api.operations.change.records import Change
@@ -125,7 +133,9 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
     # The ZoneUnits come first, so that none refers to a RecordSet that was created in the meantime.
     units = await _list(reader, ZONE_UNITS, key.namespace, units_of([key]))
     objects[ZONE_UNITS] = _by_key(without_deletion(each) for each in units if _is_unit_in_use(each, key))
-    objects[RECORD_SETS] = await _read_record_sets(reader, key, objects[ZONE_UNITS].values())
+    listed = _by_key(await reader.list_record_sets([key]))
+    objects[RECORD_SETS] = _select_saved(listed, objects[ZONE_UNITS].values())
+    absent = sorted(published_keys(objects) - listed.keys())
     histories = await _list(reader, ZONE_HISTORIES, key.namespace, named([key.name, archive_name(key.name)]))
     objects[ZONE_HISTORIES] = _by_key(histories)
     for ref, dependency in _dependencies(zone):
@@ -138,7 +148,7 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
         _forget_provider_records(objects)
     if erasure is Erasure.ZONE:
         _forget_provider_zone(objects, zone)
-    return Backup(objects, zone=key, neighbors=await _list_neighbors(reader, zone))
+    return Backup(objects, zone=key, neighbors=await _list_neighbors(reader, zone), absent=absent)
 
 
 def _forget_provider_records(objects: Objects) -> None:
@@ -182,10 +192,10 @@ def _is_unit_in_use(unit: Manifest, zone: ObjectKey) -> bool:
     return zone_of_unit(unit) == zone and not is_emptied_part
 
 
-async def _read_record_sets(reader: Reader, zone: ObjectKey, units: Iterable[Manifest]) -> dict[ObjectKey, Manifest]:
-    """Return the RecordSets of a zone. One whose deletion is blocked still has its records, so it is saved as present."""
+def _select_saved(listed: dict[ObjectKey, Manifest], units: Iterable[Manifest]) -> dict[ObjectKey, Manifest]:
+    """Return the readable RecordSets. One whose deletion is blocked still has its records, so it is saved as present."""
     published = {owner_of(item) for unit in units for item in items_of(unit) if not is_being_deleted(item)}
-    readable = _by_key(each for each in await reader.list_record_sets([zone]) if not is_partial(each))
+    readable = {key: each for key, each in listed.items() if not is_partial(each)}
     return {key: without_deletion(each) if key in published else each for key, each in readable.items()}
 
 

@@ -193,7 +193,7 @@ async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Re
             blocked.append(Row(each.fqdn, each.type, format_content(each.type, item), declared))
             writes.append(Change(each, each))
     if zone.deleting:
-        blocked += await describe_lost_records(client, zone, records)
+        blocked += await describe_lost_records(client, zone, records) or ()
     return Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])
 
 

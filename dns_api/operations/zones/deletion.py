@@ -76,12 +76,12 @@ class Deletion(Step):
     """The zone's update keys and tokens. This step keeps them."""
     revocable: Sequence[Credential] = ()
     """The `credentials` that no other zone depends on."""
-    lost: Sequence[Row] = ()
-    """The published record sets that are deleted too, although they have no RecordSet."""
+    lost: Sequence[Row] | None = ()
+    """The published record sets that are deleted too, although they have no RecordSet. None if they are unknown."""
 
     @property
     def size(self) -> int:
-        return len(self.records) + len(self.lost)
+        return len(self.records) + len(self.lost or ())
 
     @property
     def withdrawal_note(self) -> str:
@@ -174,7 +174,7 @@ class Deletion(Step):
 
     @override
     def sections(self) -> Sequence[Section]:
-        return [Section([*compare_changes(self._changes), *self.lost])]
+        return [Section([*compare_changes(self._changes), *(self.lost or ())])]
 
     @override
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
@@ -244,9 +244,6 @@ async def propose_deletion(
 
 def _find_unrestorable(deletion: Deletion) -> Iterator[str]:
     """Yield warnings about records that the zone keeps, but would not publish a second time."""
-    if deletion.lost:
-        names = format_list([f"{each.name} {each.type}" for each in deletion.lost], _MAX_LISTED_RECORDS)
-        yield f"a restore does not bring back records whose RecordSets no longer exist: {names}"
     records = deletion.records
     if frozen := [each for each in records if each.is_rejected and each.conditions.is_true(ConditionType.PROGRAMMED)]:
         names = format_list([f"{each} of namespace {each.key.namespace}" for each in frozen], _MAX_LISTED_RECORDS)
@@ -387,7 +384,8 @@ async def delete_zone(
             await remember_records(
                 client, zone, deletion.own_records, are_erased=deletion.erasure is not Erasure.NOTHING
             )
-        if deletion.size:  # The user asked for their deletion, so deletion protection needs no second confirmation.
+        # A user who has seen all records need not confirm their deletion a second time. The annotation covers them all.
+        if deletion.size and deletion.lost is not None:
             await annotate_zone(client, zone, CONFIRM_CHANGE)
         # Watches of different kinds are not ordered. If the manager saw a RecordSet go before it saw the Zone go, it
         # would give the name or the quota to a rejected RecordSet, and delete the record's copy from an including view.

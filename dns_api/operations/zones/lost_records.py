@@ -11,12 +11,15 @@ from lib.kube.errors import Forbidden
 from lib.zonemodel.name import owner_fqdn
 
 
-async def describe_lost_records(client: Client, zone: StoredZone, records: Sequence[Record]) -> list[Row]:
-    """Return a row for each record set that a Zone's deletion removes in addition to `records`."""
+async def describe_lost_records(client: Client, zone: StoredZone, records: Sequence[Record]) -> list[Row] | None:
+    """Return a row for each record set that a Zone's deletion removes in addition to `records`.
+
+    Returns None if the user cannot read the ZoneUnits, which alone have such records.
+    """
     try:
         units = await list_units(client, zone.key)
     except Forbidden:
-        return []
+        return None
     known = {each.key for each in records}
     return [
         Row(owner_fqdn(item["name"], zone.domain), item["type"], format_content(item["type"], item), [])
