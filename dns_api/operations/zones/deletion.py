@@ -374,7 +374,9 @@ async def delete_zone(
 ) -> None:
     """Delete the Zone before its records, because the change guard would otherwise block them."""
     zone = deletion.zone
-    if deletion.leaves_delegation:  # The user has confirmed the warning.
+    # The annotation confirms the deletion of all records, so it needs a user who has seen them all.
+    can_confirm = deletion.lost is not None
+    if deletion.leaves_delegation and can_confirm:  # The user has confirmed the warning.
         await annotate_zone(client, zone, CONFIRM_CHANGE)
     if deletion.keeps_records:
         await release_zone(client, zone, timeout_s)
@@ -384,8 +386,7 @@ async def delete_zone(
             await remember_records(
                 client, zone, deletion.own_records, are_erased=deletion.erasure is not Erasure.NOTHING
             )
-        # A user who has seen all records need not confirm their deletion a second time. The annotation covers them all.
-        if deletion.size and deletion.lost is not None:
+        if deletion.size and can_confirm:
             await annotate_zone(client, zone, CONFIRM_CHANGE)
         # Watches of different kinds are not ordered. If the manager saw a RecordSet go before it saw the Zone go, it
         # would give the name or the quota to a rejected RecordSet, and delete the record's copy from an including view.
