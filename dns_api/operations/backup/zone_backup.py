@@ -135,7 +135,7 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
     objects[ZONE_UNITS] = _by_key(without_deletion(each) for each in units if _is_unit_in_use(each, key))
     listed = _by_key(await reader.list_record_sets([key]))
     objects[RECORD_SETS] = _select_saved(listed, objects[ZONE_UNITS].values())
-    absent = sorted(published_keys(objects) - listed.keys())
+    absent = await _select_still_published(reader, key, published_keys(objects) - listed.keys())
     histories = await _list(reader, ZONE_HISTORIES, key.namespace, named([key.name, archive_name(key.name)]))
     objects[ZONE_HISTORIES] = _by_key(histories)
     for ref, dependency in _dependencies(zone):
@@ -149,6 +149,13 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
     if erasure is Erasure.ZONE:
         _forget_provider_zone(objects, zone)
     return Backup(objects, zone=key, neighbors=await _list_neighbors(reader, zone), absent=absent)
+
+
+async def _select_still_published(reader: Reader, zone: ObjectKey, missing: set[ObjectKey]) -> list[ObjectKey]:
+    """Leave out the RecordSets that were deleted, together with their records, after the ZoneUnits were read."""
+    units = await _list(reader, ZONE_UNITS, zone.namespace, units_of([zone])) if missing else []
+    items = (item for unit in units if zone_of_unit(unit) == zone for item in items_of(unit))
+    return sorted(missing.intersection(owner_of(each) for each in items if not is_being_deleted(each)))
 
 
 def _forget_provider_records(objects: Objects) -> None:

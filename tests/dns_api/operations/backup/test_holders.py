@@ -88,6 +88,19 @@ def test_generated_item_returns_only_to_keep_a_name_for_its_source(
     assert select_returning(backup, objects(*live), KEY) == ({SHOPS} if returns else set())
 
 
+@pytest.mark.parametrize(
+    ("saved", "live", "returns"),
+    [
+        (item("shop"), [], True),
+        (item("shop", deletionRequested=True), [], False),
+        (item("shop"), [shops_record_set(labels=SOURCE)], False),
+    ],
+)
+def test_item_without_a_record_set_returns_only_as_the_last_copy_of_its_records(saved, live, returns):
+    backup = objects(zone("a.test"), unit(saved))
+    assert bool(select_returning(backup, objects(*live), KEY, {SHOPS})) is returns
+
+
 def test_item_of_an_unreadable_record_set_returns_if_that_still_exists() -> None:
     backup = objects(zone("a.test"), unit(item("shop")))
     assert select_returning(backup, objects(shops_record_set()), KEY) == {SHOPS}
