@@ -334,7 +334,7 @@ class Planner:
     ) -> Plan:
         if saved.zone_id not in (None, self.zone.id):
             # The zone was recreated, so the saved record IDs refer to a zone that no longer exists.
-            saved = RecordSetState()
+            saved = RecordSetState(has_lost_ids=saved.has_had_records)
         owned = self._find_owned(item, saved, listing)
         awaits_creation = self._may_still_create(saved.intent, owned)
         # The intent describes the records that an earlier request tried to create. The records that match it are saved
