@@ -1,13 +1,16 @@
 """Published records whose RecordSets do not exist are neither erased unseen, nor missing after a restore."""
 
+import asyncio
 import re
 import shlex
 
 import pytest
 
 from controllers.api.group import RECORD_SETS, UNDELETE, ZONE_UNITS
-from dns_api.operations.zones import lost_records
+from dns_api.operations.backup import zone_backup
+from dns_api.operations.zones import deletion, lost_records
 from lib.kube.errors import Forbidden
+from lib.kube.objects import ObjectKey
 from tests.simulation.held_zones import EVERYONE, Zone
 from tests.simulation.moving_zones import MovingZone
 from tests.simulator.cluster import Features, run_cluster
@@ -105,11 +108,8 @@ def test_unprotected_hosted_zone_goes_with_the_records_of_lost_record_sets(clust
     assert (zone.served, cluster.get(zone.view.zone()), cluster.list(ZONE_UNITS)) == ([], None, [])
 
 
-@pytest.mark.parametrize(
-    ("provider", "backup"),
-    # At Cloudflare the provider's zone goes too, and only the backup from the deletion knows that.
-    [(each, "zone") for each in PROVIDERS] + [(each, "installation") for each in PROVIDERS if each != "cloudflare"],
-)
+@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("backup", ["zone", "installation"])
 @pytest.mark.parametrize("state", ["lost", "held"])
 def test_restore_of_a_deleted_zone_brings_back_records_without_record_sets(cluster, provider, state, backup, tmp_path):
     zone = Zone(cluster, provider, author=SHOP)
@@ -128,7 +128,8 @@ def test_restore_of_a_deleted_zone_brings_back_records_without_record_sets(clust
 
 
 @pytest.mark.parametrize("provider", ["cloudflare"])
-def test_zone_delete_does_not_confirm_records_that_it_cannot_show(cluster, provider, monkeypatch):
+@pytest.mark.parametrize("is_delegated", [False, True])
+def test_zone_delete_does_not_confirm_records_that_it_cannot_show(cluster, provider, is_delegated, monkeypatch):
     async def refuse(*_):
         raise Forbidden("denied", code=403)
 
@@ -138,11 +139,29 @@ def test_zone_delete_does_not_confirm_records_that_it_cannot_show(cluster, provi
     cluster.apply(zone.manifests[0])
     zone.settle()
     monkeypatch.setattr(lost_records, "list_units", refuse)
+    monkeypatch.setattr(deletion, "is_delegated_by_hand", lambda _: is_delegated)
     assert "The RecordSets of 2" in zone.run(f"zone delete {zone.key} --with-records", code=1)
     assert zone.served == ["h1", "h2"]
     zone.run(f"zone confirm {zone.key} --yes")
     zone.settle()
     assert (zone.served, cluster.get(zone.view.zone())) == ([], None)
+
+
+def test_record_set_that_is_deleted_during_the_backup_of_its_zone_does_not_return(cluster, monkeypatch):
+    zone = Zone(cluster, safeguard={}, size=3)
+    list_objects, gone = zone_backup._list, ObjectKey.parse(zone.manifests[0])
+
+    async def delete_after_reading_units(reader, ref, *args):
+        found = await list_objects(reader, ref, *args)
+        if ref == ZONE_UNITS and not deleted:
+            deleted.append(await reader.client.delete(RECORD_SETS, **gone._asdict()))
+            await asyncio.sleep(10)
+        return found
+
+    deleted = []
+    monkeypatch.setattr(zone_backup, "_list", delete_after_reading_units)
+    follow_restore(zone, zone.run(f"zone delete {zone.key} --with-records"))
+    assert (len(deleted), zone.served) == (1, ["h1", "h2"])
 
 
 @pytest.mark.parametrize("provider", ["cloudflare"])

@@ -189,8 +189,10 @@ def test_request_that_waits_for_a_foreign_record_keeps_its_turn() -> None:
 
         site.cluster.cli.ok(*delete_zone(site, "--keep-records"))
 
+        site.cluster.world.sleep(SETTLE_S)
         site.cluster.backends["rfc2136"].set_addresses(site.domain, f"{FOREIGN}.{site.domain}")
-        site.public.wait_for(FOREIGN, first.value)
+        site.cluster.world.sleep(600)  # The provider looks again at its next drift check.
+        assert site.public.answers(FOREIGN) == only(first.value)
 
 
 def test_restore_warns_about_records_that_cannot_return() -> None:

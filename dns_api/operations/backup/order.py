@@ -2,13 +2,41 @@
 
 Of two objects that ask for one name, the older one gets it. A restored object has a new creation time, so the restore
 creates such rivals one after another, oldest first. It can write RecordSets together if they cannot be rivals.
+Creation times have whole seconds, so the RecordSets that ask for one name are also written a second apart.
 """
 
 from collections.abc import Iterable, Iterator
 from itertools import groupby
+from typing import Final
 
 from controllers.api.group import RECORD_SETS
-from lib.kube.objects import Manifest, ResourceRef
+from dns_api.operations.read.manifests import zone_ref_key
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef
+from lib.zonemodel.hostname import hostnames_of
+
+ROUND_PAUSE_S: Final = 1.0
+MAX_ROUNDS: Final = 5
+"""A tenant can make any number of requests for one name, which must not keep the controllers paused."""
+
+
+def in_rounds(ref: ResourceRef, objects: Iterable[Manifest]) -> list[list[Manifest]]:
+    """Split objects so that each RecordSet is in a later round than its older rivals. Pause between the rounds."""
+    if ref != RECORD_SETS:
+        return [list(objects)]
+    rounds: dict[int, list[Manifest]] = {}
+    # For each name that is asked for: the latest round that has a request, and who made it.
+    latest: dict[tuple[object, str], tuple[int, object]] = {}
+    # This is the order in which the core controller ranks them.
+    for each in sorted(objects, key=lambda obj: (_creation_time(obj), ObjectKey.parse(obj))):
+        key, spec, zone = ObjectKey.parse(each), each["spec"], zone_ref_key(each)
+        # The RecordSets of one namespace can share a hostname, but not a name and type.
+        claims: dict[tuple[object, str], object] = {(zone, f"{spec['name']} {spec['type']}"): key}
+        claims |= {(zone, hostname): key.namespace for hostname in hostnames_of(spec["name"], spec["type"])}
+        earlier = [(*latest[claim], asker) for claim, asker in claims.items() if claim in latest]
+        number = min(max((found + (other != asker) for found, other, asker in earlier), default=0), MAX_ROUNDS - 1)
+        latest |= {claim: (number, asker) for claim, asker in claims.items()}
+        rounds.setdefault(number, []).append(each)
+    return [rounds[number] for number in sorted(rounds)]
 
 
 def in_creation_order(ref: ResourceRef, objects: Iterable[Manifest]) -> Iterator[list[Manifest]]:

@@ -43,9 +43,10 @@ from dns_api.operations.backup.items import (
     without_items,
     zone_of_unit,
 )
-from dns_api.operations.backup.order import in_creation_order
+from dns_api.operations.backup.order import ROUND_PAUSE_S, in_creation_order, in_rounds
 from dns_api.operations.backup.pause import pause_controllers
 from dns_api.operations.backup.places import keep_places
+from dns_api.operations.backup.provider_zones import await_reports, needs_new_zone
 from dns_api.operations.backup.restore_scope import Preview, Scope, build_preview, differs, select_zone
 from dns_api.operations.change.action import as_one_action, current_action
 from dns_api.operations.change.bulk import BulkWriter, write_all
@@ -107,7 +108,7 @@ class RestoreRequest:
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """`failures` has a message for each of the tenants' objects that is not restored."""
+    """`failures` has a message for each tenant's object that is not restored, and each Zone that its provider refuses."""
 
     objects: int
     pruned: Sequence[ObjectKey]
@@ -195,7 +196,23 @@ async def restore_backup(
     preview: Preview,
     on_progress: ProgressCallback = ignore_progress,
 ) -> RestoreResult:
-    """Pause the controllers, write the saved objects, and resume them. Raises CommandError or KubeError.
+    """Write the saved objects, and check that the providers have their zones. Raises CommandError or KubeError."""
+    result = await _write_paused(client, request, checked, preview, on_progress)
+    reports = await await_reports(client, checked.backup, checked.live, on_progress)
+    if reports.can_repair:  # Only now do the live ZoneUnits say that a provider has lost its zone.
+        scope = await check_restore(client, request)
+        again = await _write_paused(client, request, scope, await preview_restore(client, scope), on_progress)
+        result = replace(again, pruned=sorted({*result.pruned, *again.pruned}))
+        reports = await await_reports(client, checked.backup, checked.live, on_progress)
+    for warning in reports.warnings:
+        warn(warning)
+    return replace(result, failures=[*result.failures, *reports.failures])
+
+
+async def _write_paused(
+    client: Client, request: RestoreRequest, checked: Scope, preview: Preview, on_progress: ProgressCallback
+) -> RestoreResult:
+    """Pause the controllers, write the saved objects, and resume them.
 
     If the `preview` of the `checked` scope is empty, nothing is paused or written. The exception is an earlier restore
     that was interrupted: it may have written an object but not its status, and its pause must end.
@@ -413,8 +430,11 @@ async def _write_objects(client: Client, backup: Objects, live: Objects, on_prog
                 changed.append(saved)
         description = "record sets restored" if ref == RECORD_SETS else f"{ref.kind} objects restored"
         writer = BulkWriter(description, len(changed), on_progress)
-        for group in in_creation_order(ref, changed):
-            await writer.write(partial(write, ref), group)
+        for number, objects in enumerate(in_rounds(ref, changed)):
+            if number:
+                await asyncio.sleep(ROUND_PAUSE_S)
+            for group in in_creation_order(ref, objects):
+                await writer.write(partial(write, ref), group)
     if errors:
         raise CommandError("\n  ".join(["the API server rejected these objects:", *sorted(errors)]))
     return sorted(failures)
@@ -594,6 +614,8 @@ def _merge_units(backup: Objects, live: Objects, removed: set[ObjectKey]) -> Ite
             items += saved_items.select_later(items_of(current), removed)
             spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
             newest = current.get("status") or without(unit.get("status", {}), "withdrawals")
+            if needs_new_zone(unit, current):
+                newest = without(newest, "zone", "provider")
             status = _without_conditions(newest) | {"recordSets": _take_states(states, items)}
             yield key, unit | {"spec": spec, "status": status}
 
