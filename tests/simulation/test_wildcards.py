@@ -33,7 +33,7 @@ from tests.simulator.wildcards import WildcardMonitor
 pytestmark = pytest.mark.slow
 ADDRESS, IPV6_ADDRESS = "203.0.113.10", "2001:db8::10"
 CHALLENGE = Change(PLATFORM, "_acme-challenge.shop", "token", "TXT")
-PROMPT_S = 10.0
+PROMPT_S, SETTLE_S = 10.0, 60.0
 SHOP_STAND_INS = {"shop A", "*.shop A", "shop AAAA", "*.shop AAAA"}
 
 
@@ -69,9 +69,12 @@ def site() -> Iterator[Site]:
         assert not (errors := created.cluster.world.logged_errors()), errors
 
 
+def list_record_sets(view: View) -> list[Object]:
+    return [each for each in view.cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == view.name]
+
+
 def list_stand_ins(view: View) -> list[Object]:
-    found = (each for each in view.cluster.list(RECORD_SETS) if each["metadata"]["name"].startswith("wildcard-"))
-    return [each for each in found if each["spec"]["zoneRef"]["name"] == view.name]
+    return [each for each in list_record_sets(view) if each["metadata"]["name"].startswith("wildcard-")]
 
 
 def stand_ins(view: View) -> set[str]:
@@ -309,6 +312,42 @@ def test_view_repeats_an_included_wildcard_for_included_automatic_records() -> N
 
         assert stand_ins(view) == stand_ins(site.public)
         assert view.answers("store") == only(ADDRESS)
+
+
+@pytest.mark.parametrize("path", ["ingress", "challenge"])
+def test_view_deletes_its_stand_ins_only_after_their_included_cause(path: str) -> None:
+    with run_site(internal=True) as site:
+        cluster, view, change = site.cluster, site.views[1], site.change(PLATFORM, "api.store")
+        cause = [record_set(site.public, CHALLENGE)] if path == "challenge" else PATHS[path].objects(site, change)
+        if path == "challenge":
+            publish(site, CHALLENGE)
+        else:
+            PATHS[path].publish(site, change)
+        cluster.world.sleep(PROMPT_S)
+        label = CHALLENGE.label if path == "challenge" else change.label
+        (copy,) = (each for each in list_record_sets(view) if each["spec"]["name"] == label)
+        before, finalizers = stand_ins(view), copy["metadata"]["finalizers"]
+        cluster.patch(copy, {"metadata": {"finalizers": [*finalizers, "example.com/slow"]}})
+
+        cluster.delete(*cause)
+        cluster.world.sleep(SETTLE_S)
+
+        assert (len(before), stand_ins(site.public), stand_ins(view)) == (4, set(), before)
+        cluster.patch(copy, {"metadata": {"finalizers": []}})
+        cluster.world.sleep(PROMPT_S)
+        assert stand_ins(view) == set()
+
+
+def test_view_keeps_its_stand_ins_with_the_copies_from_a_missing_zone() -> None:
+    with run_site(internal=True) as site:
+        view, change = site.views[1], site.change(PLATFORM, "api.store")
+        PATHS["ingress"].publish(site, change)
+        view.wait_for(change.label, change.value)
+
+        site.cluster.patch(view.zone(), {"spec": {"include": {"name": "misspelled"}}})
+        site.cluster.world.sleep(SETTLE_S)
+
+        assert (view.answers(change.label), view.answers("store")) == (only(change.value), only(ADDRESS))
 
 
 def test_stand_in_never_takes_a_hand_made_record() -> None:

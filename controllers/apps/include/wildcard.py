@@ -153,11 +153,18 @@ class _Content:
         self._read_items(counts_leaving=counts_leaving)
         for claim in requested:
             self._add(self._own, claim.spec.name, claim.spec.type, is_generated=is_for_source(claim))
-        originals = source.record_sets.values() if source is not None and self.wildcards else ()
+        self._repeated = {each.spec.name for each in self.stand_ins if not each.deleting}
+        if self.wildcards:
+            self._read_copies(source.record_sets.values() if source is not None else ())
+
+    def _read_copies(self, originals: Collection[RecordSet]) -> None:
+        known = {(each.spec.name, each.spec.type) for each in originals}
         generated = {(each.spec.name, each.spec.type) for each in originals if is_for_source(each)}
-        for name, types in self.included.items() if self.wildcards else ():
+        for name, types in self.included.items():
             for each in types:
-                self._add(self._copied, name, each, is_generated=(name, each) in generated)
+                # A copy can outlast its original. Only its stand-ins then show that it came from a source.
+                was_generated = (name, each) not in known and not self._repeated.isdisjoint(hosts_above(name))
+                self._add(self._copied, name, each, is_generated=was_generated or (name, each) in generated)
 
     def _read_items(self, *, counts_leaving: bool) -> None:
         for unit in self.target.units:
@@ -193,6 +200,8 @@ class _Content:
         whole = WildcardIndex([*self._own, *self._copied]) if self._copied else own
         for_copies = {each for name in self.included for each in _with_wildcards(_hosts_at_and_above(name))}
         for_automatic = {each for name in self._automatic for each in _with_wildcards(hosts_above(name))}
+        leaving = (name for name, types in self.included.items() if not types)
+        for_automatic |= self._repeated & {each for name in leaving for each in _with_wildcards(hosts_above(name))}
         domain = Fqdn(self.target.zone.spec.domain_name)
         # A stand-in below a name is of no use without those at the name, so the upper ones get the budget first.
         for name in sorted(for_copies | for_automatic, key=lambda name: (name.count("."), name)):
