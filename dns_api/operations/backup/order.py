@@ -27,10 +27,13 @@ def in_rounds(ref: ResourceRef, objects: Iterable[Manifest]) -> list[list[Manife
     # For each name that is asked for: the latest round that has a request, and who made it.
     latest: dict[tuple[object, str], tuple[int, object]] = {}
     # This is the order in which the core controller ranks them.
-    for each in sorted(objects, key=lambda obj: (_creation_time(obj), ObjectKey.parse(obj))):
+    ranked = sorted(objects, key=lambda obj: (_creation_time(obj), ObjectKey.parse(obj)))
+    cnames = {(zone_ref_key(each), each["spec"]["name"]) for each in ranked if each["spec"]["type"] == "CNAME"}
+    for each in ranked:
         key, spec, zone = ObjectKey.parse(each), each["spec"], zone_ref_key(each)
-        # The RecordSets of one namespace can share a hostname, but not a name and type.
-        claims: dict[tuple[object, str], object] = {(zone, f"{spec['name']} {spec['type']}"): key}
+        # The RecordSets of one namespace can share a hostname, but not a name and type. A CNAME competes with every type.
+        contested = "CNAME" if (zone, spec["name"]) in cnames else spec["type"]
+        claims: dict[tuple[object, str], object] = {(zone, f"{spec['name']} {contested}"): key}
         claims |= {(zone, hostname): key.namespace for hostname in hostnames_of(spec["name"], spec["type"])}
         earlier = [(*latest[claim], asker) for claim, asker in claims.items() if claim in latest]
         number = min(max((found + (other != asker) for found, other, asker in earlier), default=0), MAX_ROUNDS - 1)

@@ -41,6 +41,8 @@ def test_record_sets_are_grouped_unless_their_age_can_matter(groups: list[str]) 
         pytest.param(["b/x@1 b/y@3", "a/x@2 a/y:AAAA@4"], id="two names share a pause"),
         pytest.param(["b/x@1", "a/_acme-challenge.x:TXT@2"], id="one hostname"),
         pytest.param(["a/x@1", "a/x@2"], id="one namespace"),
+        pytest.param(["b/x:CNAME@1", "a/x:TXT@2"], id="another type after a CNAME"),
+        pytest.param(["a/x@1", "a/x:CNAME@2"], id="a CNAME after another type"),
         pytest.param(["f/x@1", "e/x@2", "d/x@3", "c/x@4", "b/x@5 a/x@6"], id="a long queue"),
     ],
 )
